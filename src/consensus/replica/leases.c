@@ -43,19 +43,6 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* A question that could not be answered at once. */
-struct lease_ask {
-    struct list node; /* in leases.waiting or leases.away */
-    struct replica_lease_ask what;
-    uint64_t number; /* of a forward; 0: not away */
-    uint64_t start_ms;
-    uint64_t retry_ms;   /* not forwarded before this time */
-    uint64_t wait_index; /* answered only once this index is applied */
-    uint64_t round;      /* the number of the first round that begins after it arrived */
-    uint64_t note_index; /* of a checkpoint that a renewal must not overtake */
-    uint64_t note_ms;    /* when clearing the checkpoint was last proposed; 0: never */
-};
-
 /* A revoke of an expired lease that was proposed but is not applied yet. */
 struct lease_revoke {
     struct list node; /* in leases.revokes */
@@ -89,14 +76,13 @@ static bool knows_all_before(const struct replica *self)
            (BUG(lease_kept_unapplied) && raft_committed_in_term(self->raft));
 }
 
-static bool is_primary(const struct replica *self)
+bool leases_is_primary(const struct replica *self)
 {
     return self->leases.term != 0 && self->leading && raft_role(self->raft) == RAFT_LEADER &&
            raft_term(self->raft) == self->leases.term;
 }
 
-/* A deadline for a lease that this leadership has not seen yet. */
-static void take_up(struct replica *self, struct lease *lease)
+void leases_take_up(struct replica *self, struct lease *lease)
 {
     if (lease->term == self->leases.term)
         return;
@@ -162,14 +148,14 @@ static void scan(struct replica *self)
     struct lease_table *leases = state_leases(self->state);
     size_t n = lease_table_list(leases, self->leases.scan_from, LEASE_SCAN_COUNT, ids);
     for (size_t i = 0; i < n; i++)
-        take_up(self, lease_table_find(leases, ids[i]));
+        leases_take_up(self, lease_table_find(leases, ids[i]));
     self->leases.scanned = n < LEASE_SCAN_COUNT || (uint64_t)ids[n - 1] == UINT64_MAX;
     if (!self->leases.scanned)
         self->leases.scan_from = (uint64_t)ids[n - 1] + 1;
 }
 
 /* During a pause of this process another member may have become leader and renewed leases. */
-static void watch_time(struct replica *self)
+void leases_watch_time(struct replica *self)
 {
     uint64_t gap_ms = (uint64_t)LEASE_GAP_HEARTBEATS * self->settings.heartbeat_ms;
     if (!self->leases.pass_ms || self->now_ms <= self->leases.pass_ms + gap_ms)
@@ -187,9 +173,7 @@ uint64_t leases_paused_ms(const struct replica *self)
     return is_pause && gap_ms > self->leases.paused_ms ? gap_ms : self->leases.paused_ms;
 }
 
-/* Leases with a deadline up to this time have expired (rule 7). It never goes back, and however
- * often it is held, it lags by a bounded time. */
-static uint64_t expiry_ms(const struct replica *self)
+uint64_t leases_expiry_ms(const struct replica *self)
 {
     if (!self->leases.waits_since_ms && self->now_ms >= self->leases.held_until_ms)
         return self->now_ms;
@@ -198,9 +182,9 @@ static uint64_t expiry_ms(const struct replica *self)
                                                                : self->now_ms - lag_max_ms;
 }
 
-static void hold_expiry(struct replica *self)
+void leases_hold_expiry(struct replica *self)
 {
-    self->leases.held_at_ms = expiry_ms(self);
+    self->leases.held_at_ms = leases_expiry_ms(self);
     if (!self->leases.waits_since_ms)
         self->leases.waits_since_ms = self->now_ms;
 }
@@ -219,13 +203,13 @@ static void release_expiry(struct replica *self, uint64_t round_began_ms)
 }
 
 /* Rounds overlap. On slow links, a question would otherwise wait for the one in flight too. */
-static void ask_quorum(struct replica *self)
+void leases_ask_quorum(struct replica *self)
 {
     struct leases *leases = &self->leases;
     bool needs_proof = leases->unconfirmed || leases->wanted_round > leases->confirmed_round;
     bool is_wanted = leases->wanted_round > leases->asked_round ||
                      (needs_proof && leases->ended_round == leases->asked_round);
-    if (!is_wanted || !is_primary(self) || self->stopping)
+    if (!is_wanted || !leases_is_primary(self) || self->stopping)
         return;
     leases->asked_round++;
     barriers_confirm_leases(self);
@@ -235,7 +219,7 @@ static void ask_quorum(struct replica *self)
 void leases_confirmed(struct replica *self, uint64_t began_ms, err error)
 {
     self->leases.ended_round++;
-    if (!err_ok(error) || !is_primary(self))
+    if (!err_ok(error) || !leases_is_primary(self))
         return;
     self->leases.unconfirmed = false;
     self->leases.paused_ms = 0;
@@ -345,7 +329,7 @@ uint64_t leases_deadline_ms(const struct replica *self)
 
 static void expire(struct replica *self)
 {
-    uint64_t due_ms = expiry_ms(self);
+    uint64_t due_ms = leases_expiry_ms(self);
     while (self->leases.queue.count && self->leases.queue.items[0]->scheduled_ms <= due_ms) {
         struct lease *lease = self->leases.queue.items[0];
         bool is_paced = pace_allows(self);
@@ -375,7 +359,7 @@ static void expire(struct replica *self)
 
 bool leases_may_propose(const struct replica *self)
 {
-    bool leads = is_primary(self) || (BUG(lease_revoke_forwarded) && self->leases.term != 0);
+    bool leads = leases_is_primary(self) || (BUG(lease_revoke_forwarded) && self->leases.term != 0);
     return leads && !self->leases.unconfirmed && !self->stopping && !self->judge.log.is_stalled;
 }
 
@@ -410,9 +394,7 @@ void leases_applied(struct replica *self, const struct state_result *result)
 
 /* --- what remains, for the next leader ---------------------------------------------------- */
 
-/* Whether the lease has lost enough time to be worth a checkpoint. One that is kept alive does
- * not. */
-static bool has_lost_much(const struct replica *self, const struct lease *lease,
+bool leases_has_lost_much(const struct replica *self, const struct lease *lease,
                           int64_t *ret_remaining_s)
 {
     if (lease->term != self->leases.term || lease->deadline_ms <= self->now_ms)
@@ -423,7 +405,7 @@ static bool has_lost_much(const struct replica *self, const struct lease *lease,
     return *ret_remaining_s + LEASE_NOTE_LOST_S <= noted_s;
 }
 
-static void propose_notes(struct replica *self, const struct lease_note *notes, size_t count)
+void leases_propose_notes(struct replica *self, const struct lease_note *notes, size_t count)
 {
     struct arena arena;
     arena_init(&arena, 4096);
@@ -452,341 +434,32 @@ static void note_remaining(struct replica *self)
     for (size_t i = 0; i < n; i++) {
         const struct lease *lease = lease_table_find(table, ids[i]);
         int64_t remaining_s;
-        if (has_lost_much(self, lease, &remaining_s))
+        if (leases_has_lost_much(self, lease, &remaining_s))
             notes[noted++] = (struct lease_note){lease->id, remaining_s};
     }
     self->leases.note_from = n == max ? (uint64_t)ids[n - 1] + 1 : 0;
     if (!noted)
         return;
-    propose_notes(self, notes, noted);
+    leases_propose_notes(self, notes, noted);
     self->leases.note_index = raft_last_index(self->raft);
-}
-
-/* --- questions --------------------------------------------------------------------------- */
-
-static uint64_t *revoke_index_of(struct replica *self, int64_t id)
-{
-    return &self->leases.revoke_indexes[(uint64_t)id % LEASE_REVOKE_SLOTS];
-}
-
-void leases_appended(struct replica *self, const struct raft_entry *entries, size_t count)
-{
-    for (size_t i = 0; self->leading && i < count; i++) {
-        if (request_is_lease_revoke(entries[i].data))
-            *revoke_index_of(self, request_revoked_lease(entries[i].data)) = entries[i].index;
-    }
-}
-
-/* Rule 10. */
-static bool renewal_awaits_apply(struct replica *self, const struct lease_ask *ask)
-{
-    return self->published.index < ask->wait_index &&
-           (self->settings.renewals_await_apply ||
-            self->published.index < *revoke_index_of(self, ask->what.lease_id));
-}
-
-/* Returns false if the lease has a checkpoint, because the next leader would give it only that
- * remaining time. The client gets its answer once an entry has cleared the checkpoint. */
-static bool renew(struct replica *self, struct lease_ask *ask, struct lease *lease)
-{
-    int64_t remaining_s;
-    if (has_lost_much(self, lease, &remaining_s)) /* its checkpoint may be on its way */
-        ask->note_index = self->leases.note_index;
-    lease->deadline_ms = self->now_ms + (uint64_t)lease->ttl_s * MS_PER_S;
-    if (self->applied_index < ask->note_index || renewal_awaits_apply(self, ask))
-        return false;
-    if (lease->remaining_s <= 0 || auth_peers_standing(self).with_etcd_3_3) {
-        self->leases.renewed++;
-        return true;
-    }
-    if (!ask->note_ms || self->now_ms >= ask->note_ms + LEASE_REVOKE_RETRY_MS) {
-        ask->note_ms = self->now_ms;
-        propose_notes(self, &(struct lease_note){.lease_id = lease->id}, 1);
-    }
-    return false;
-}
-
-/* True until a quorum has confirmed a round that began after the question. Requests that round. */
-static bool awaits_own_round(struct replica *self, const struct lease_ask *ask)
-{
-    if (self->leases.wanted_round < ask->round)
-        self->leases.wanted_round = ask->round;
-    return self->leases.confirmed_round < ask->round;
-}
-
-/* Rule 8. */
-static bool may_say_gone(struct replica *self, const struct lease_ask *ask)
-{
-    return !awaits_own_round(self, ask) && self->published.index >= ask->wait_index;
-}
-
-/* Rule 9. Only waits that a quorum has ended count, so a deposed leader cannot use the time up. */
-static bool may_refuse_renewal(struct replica *self, const struct lease_ask *ask)
-{
-    struct gone_waits *waits = &self->leases.gone_waits;
-    if (self->now_ms >= waits->end_ms)
-        *waits = (struct gone_waits){.end_ms = self->now_ms + election_ms(self)};
-    if (waits->total_ms >= self->settings.heartbeat_ms)
-        return self->published.index >= ask->wait_index;
-    if (!may_say_gone(self, ask))
-        return false;
-    uint64_t from_ms = ask->start_ms > waits->counted_ms ? ask->start_ms : waits->counted_ms;
-    waits->total_ms += self->now_ms - from_ms;
-    waits->counted_ms = self->now_ms;
-    return true;
-}
-
-static bool answer_keep_alive(struct replica *self, struct lease_ask *ask)
-{
-    struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
-    struct replica_lease_answer answer = {0};
-    if (!lease && !may_refuse_renewal(self, ask))
-        return false;
-    if (lease) {
-        take_up(self, lease);
-        if (lease->deadline_ms <= expiry_ms(self) || !renew(self, ask, lease))
-            return false;
-        answer.ttl_s = lease->ttl_s;
-    }
-    publish_lease(self, ask->what.token, OK, &answer);
-    return true;
-}
-
-static bool answer_time_left(struct replica *self, const struct lease_ask *ask)
-{
-    if (self->published.index < ask->wait_index)
-        return false;
-    struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
-    struct replica_lease_answer answer = {.ttl_s = -1};
-    if (!lease && !may_say_gone(self, ask))
-        return false;
-    if (lease) {
-        take_up(self, lease);
-        uint64_t left_ms =
-            lease->deadline_ms > self->now_ms ? lease->deadline_ms - self->now_ms : 0;
-        answer.ttl_s = (int64_t)(left_ms / MS_PER_S);
-        answer.granted_s = lease->ttl_s;
-    }
-    publish_lease(self, ask->what.token, OK, &answer);
-    return true;
-}
-
-static int by_deadline(const void *a, const void *b)
-{
-    const struct lease *x = *(struct lease *const *)a;
-    const struct lease *y = *(struct lease *const *)b;
-    if (x->deadline_ms != y->deadline_ms)
-        return x->deadline_ms < y->deadline_ms ? -1 : 1;
-    return (x->id > y->id) - (x->id < y->id);
-}
-
-static bool answer_list(struct replica *self, const struct lease_ask *ask)
-{
-    int64_t ids[LEASE_LIST_MAX];
-    struct lease *leases[LEASE_LIST_MAX];
-    struct lease_table *table = state_leases(self->state);
-    struct replica_lease_answer answer = {.ids = ids};
-    if (lease_table_count(table) > LEASE_LIST_MAX) {
-        publish_lease(self, ask->what.token, ERR_LIMIT, &answer);
-        return true;
-    }
-    answer.id_count = lease_table_list(table, 0, LEASE_LIST_MAX, ids);
-    for (size_t i = 0; i < answer.id_count; i++) {
-        leases[i] = lease_table_find(table, ids[i]);
-        take_up(self, leases[i]);
-    }
-    if (answer.id_count)
-        qsort(leases, answer.id_count, sizeof(struct lease *), by_deadline);
-    for (size_t i = 0; i < answer.id_count; i++)
-        ids[i] = leases[i]->id;
-    publish_lease(self, ask->what.token, OK, &answer);
-    return true;
-}
-
-static bool fail(struct replica *self, const struct lease_ask *ask, err error)
-{
-    publish_lease(self, ask->what.token, error, &(struct replica_lease_answer){0});
-    return true;
-}
-
-/* Answers as the leader. Returns false if the question must wait. */
-static bool answer_here(struct replica *self, struct lease_ask *ask)
-{
-    if (self->now_ms > self->leases.confirmed_ms + election_ms(self) &&
-        !BUG(lease_expires_in_pause) && !BUG(lease_kept_unapplied))
-        self->leases.unconfirmed = true;
-    /* On congested links, every round can be too old by the time that it ends. */
-    if (self->leases.unconfirmed && awaits_own_round(self, ask)) {
-        if (ask->what.kind == LEASE_KEEP_ALIVE)
-            hold_expiry(self);
-        return false;
-    }
-    switch (ask->what.kind) {
-    case LEASE_KEEP_ALIVE:
-        return answer_keep_alive(self, ask);
-    case LEASE_TIME_LEFT:
-        return answer_time_left(self, ask);
-    case LEASE_LIST:
-        return answer_list(self, ask);
-    }
-    return true;
-}
-
-/* Returns true if the question was answered. Otherwise it waits, or has been numbered and
- * forwarded. */
-static bool judge(struct replica *self, struct lease_ask *ask)
-{
-    bool elsewhere = !self->leading || self->leader != self->member_id;
-    if (self->stopping)
-        return fail(self, ask, ERR_DECLINED);
-    if (is_primary(self))
-        return answer_here(self, ask);
-    if (elsewhere && (ask->what.from_member || ask->what.kind == LEASE_LIST))
-        return fail(self, ask, ERR_NOT_LEADER);
-    if (decline_is_cut_off(self) && decline_may(self, ask->what.token))
-        return fail(self, ask, ERR_DECLINED);
-    if (!elsewhere || self->leader == RAFT_NONE || self->now_ms < ask->retry_ms)
-        return false;
-    self->leases.forwards = array_grow(self->leases.forwards, self->leases.forward_count,
-                                       &self->leases.forward_cap, sizeof(self->leases.forwards[0]));
-    ask->number = ++self->leases.ask_number;
-    self->leases.forwards[self->leases.forward_count++] =
-        (struct replica_lease_forward){.ask = ask->number,
-                                       .leader_id = self->leader,
-                                       .kind = ask->what.kind,
-                                       .lease_id = ask->what.lease_id};
-    return false;
-}
-
-static void put_aside(struct replica *self, struct lease_ask *ask)
-{
-    list_push(ask->number ? &self->leases.away : &self->leases.waiting, &ask->node);
-}
-
-void replica_ask_leases(struct replica *self, const struct replica_lease_ask *asks, size_t count,
-                        uint64_t now_ms)
-{
-    self->now_ms = now_ms;
-    watch_time(self);
-    for (size_t i = 0; i < count; i++) {
-        struct lease_ask ask = {.what = asks[i],
-                                .start_ms = now_ms,
-                                .wait_index = raft_commit(self->raft),
-                                .round = self->leases.asked_round + 1};
-        if (judge(self, &ask))
-            continue;
-        struct lease_ask *kept = malloc(sizeof(*kept));
-        CHECK(kept);
-        *kept = ask;
-        put_aside(self, kept);
-    }
-}
-
-static void ask_free(struct lease_ask *ask)
-{
-    list_remove(&ask->node);
-    free(ask);
-}
-
-void replica_lease_answered(struct replica *self, uint64_t number, err error,
-                            const struct replica_lease_answer *answer, uint64_t now_ms)
-{
-    self->now_ms = now_ms;
-    LIST_FOREACH (node, &self->leases.away) {
-        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
-        if (ask->number != number)
-            continue;
-        if (err_ok(error)) {
-            publish_lease(self, ask->what.token, OK, answer);
-            ask_free(ask);
-            return;
-        }
-        list_remove(&ask->node);
-        ask->number = 0;
-        ask->retry_ms = now_ms + ASK_RETRY_MS;
-        list_push(&self->leases.waiting, &ask->node);
-        return;
-    }
-}
-
-void leases_leader_changed(struct replica *self)
-{
-    struct list *node;
-    while ((node = list_pop(&self->leases.away))) {
-        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
-        ask->number = 0; /* a late answer is ignored */
-        ask->retry_ms = self->now_ms;
-        list_push(&self->leases.waiting, &ask->node);
-    }
-}
-
-/* Fails a question that has waited too long, with the error that names the cause. */
-static bool ask_expired(struct replica *self, const struct lease_ask *ask)
-{
-    if (self->now_ms >= ask->start_ms + request_timeout_ms(self))
-        return fail(self, ask, self->leader == RAFT_NONE ? ERR_NO_LEADER : ERR_TIMEOUT);
-    if (is_primary(self) && self->published.index < ask->wait_index &&
-        self->now_ms >= ask->start_ms + WAIT_APPLIED_MS)
-        return fail(self, ask, ERR_TIMEOUT_WAIT_APPLIED_INDEX);
-    return false;
-}
-
-static void run_asks(struct replica *self)
-{
-    struct list again;
-    list_init(&again);
-    if (decline_is_cut_off(self) && self->leader == RAFT_NONE)
-        leases_leader_changed(self);
-    while (!list_empty(&self->leases.waiting))
-        list_push(&again, list_pop(&self->leases.waiting));
-    while (!list_empty(&again)) {
-        struct lease_ask *ask = LIST_ENTRY(list_pop(&again), struct lease_ask, node);
-        if (judge(self, ask) || ask_expired(self, ask))
-            free(ask);
-        else
-            put_aside(self, ask);
-    }
-    LIST_FOREACH_SAFE (node, after, &self->leases.away) {
-        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
-        if (self->now_ms < ask->start_ms + request_timeout_ms(self))
-            break; /* the oldest is first, but for a few that were asked again */
-        (void)ask_expired(self, ask);
-        ask_free(ask);
-    }
-}
-
-void leases_fail_all(struct replica *self, err error)
-{
-    struct list *lists[] = {&self->leases.waiting, &self->leases.away};
-    for (size_t i = 0; i < 2; i++) {
-        while (!list_empty(lists[i])) {
-            struct lease_ask *ask = LIST_ENTRY(list_pop(lists[i]), struct lease_ask, node);
-            (void)fail(self, ask, error);
-            free(ask);
-        }
-    }
 }
 
 /* --- when -------------------------------------------------------------------------------- */
 
 bool leases_run(struct replica *self)
 {
-    watch_time(self);
+    leases_watch_time(self);
     self->leases.pass_ms = self->now_ms;
     watch_leadership(self);
     scan(self);
-    ask_quorum(self);
+    leases_ask_quorum(self);
     run_expiry(self);
     note_remaining(self);
-    run_asks(self);
-    ask_quorum(self); /* for the questions that still wait */
     return !self->leases.scanned;
 }
 
 void leases_init(struct replica *self)
 {
-    list_init(&self->leases.waiting);
-    list_init(&self->leases.away);
     list_init(&self->leases.revokes);
     self->leases.scanned = true;
     self->leases.revoke_window = LEASE_REVOKES_MIN;
@@ -794,14 +467,6 @@ void leases_init(struct replica *self)
 
 void leases_free(struct replica *self)
 {
-    struct list *lists[] = {&self->leases.waiting, &self->leases.away};
-    for (size_t i = 0; i < 2; i++) {
-        LIST_FOREACH_SAFE (node, after, lists[i]) {
-            free(LIST_ENTRY(node, struct lease_ask, node));
-        }
-        list_init(lists[i]);
-    }
     revokes_free(self);
     free(self->leases.queue.items);
-    free(self->leases.forwards);
 }

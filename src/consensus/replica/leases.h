@@ -1,4 +1,4 @@
-/* The leader's deadlines of leases, their expiry, and clients' questions about them.
+/* The leader's deadlines of leases, and their expiry.
  * A part of struct replica; private to this folder. */
 #pragma once
 
@@ -6,8 +6,7 @@
 #include "lease/lease_queue.h"
 #include "replica/replica.h"
 #include "replica/tuning.h"
-
-enum { LEASE_REVOKE_SLOTS = 1021 }; /* a prime, so that all bits of an ID count */
+#include "state/request.h"
 
 struct leases {
     /* Deadlines. */
@@ -38,23 +37,6 @@ struct leases {
     uint64_t pass_ms;      /* time of the last pass */
     uint64_t paused_ms;    /* the longest pause since the last confirmation */
 
-    /* How long keepalives of missing leases have waited in the period up to end_ms. */
-    struct gone_waits {
-        uint64_t end_ms, total_ms;
-        uint64_t counted_ms; /* up to when; waits that overlap count once */
-    } gone_waits;
-
-    /* Questions that could not be answered at once. */
-    struct list waiting;
-    struct list away; /* forwarded to the leader */
-    uint64_t ask_number;
-    struct replica_lease_forward *forwards;
-    size_t forward_count, forward_cap;
-    size_t forward_given; /* lent out by the last pass */
-
-    /* The newest entry that revokes a lease, by ID. Sharing a slot only makes a keepalive wait. */
-    uint64_t revoke_indexes[LEASE_REVOKE_SLOTS];
-
     /* Checkpoints of the remaining time. */
     uint64_t note_from; /* the next lease to look at */
     uint64_t note_ms;
@@ -66,8 +48,6 @@ struct leases {
 void leases_init(struct replica *self);
 void leases_free(struct replica *self);
 void leases_on_removed(void *ctx, struct lease *lease);
-/* These entries are handed to the log. */
-void leases_appended(struct replica *self, const struct raft_entry *entries, size_t count);
 /* An entry of leases was applied. */
 void leases_applied(struct replica *self, const struct state_result *result);
 /* The oldest barrier of barriers_confirm_leases has ended. */
@@ -86,8 +66,26 @@ uint64_t leases_deadline_ms(const struct replica *self);
  * confirmed leader, and is neither stopping nor stalled. A backlog is no obstacle, because busy
  * clients can keep one up for ever. */
 bool leases_may_propose(const struct replica *self);
-void leases_fail_all(struct replica *self, err error);
 /* The leader's port has refused, so its successor may be elected at once. */
 void leases_leader_refused(struct replica *self);
-/* Asks forwarded questions again, because the old leader may never answer. */
-void leases_leader_changed(struct replica *self);
+
+/* --- for lease_asks.c -------------------------------------------------------------------- */
+
+/* True if this member leads, and has applied an entry of its own term. */
+bool leases_is_primary(const struct replica *self);
+/* Gives a deadline to a lease that this leadership has not seen yet. */
+void leases_take_up(struct replica *self, struct lease *lease);
+/* Doubts the leadership if this process has stood still since the last pass. */
+void leases_watch_time(struct replica *self);
+/* Leases with a deadline up to this time have expired (rule 7). It never goes back, and however
+ * often it is held, it lags by a bounded time. */
+uint64_t leases_expiry_ms(const struct replica *self);
+/* A keepalive waits for a quorum. Expiry goes on some time after the next confirmation. */
+void leases_hold_expiry(struct replica *self);
+/* Begins a round if a question wants one, or the leadership needs proof. */
+void leases_ask_quorum(struct replica *self);
+/* Whether the lease has lost enough time to be worth a checkpoint. One that is kept alive does
+ * not. */
+bool leases_has_lost_much(const struct replica *self, const struct lease *lease,
+                          int64_t *ret_remaining_s);
+void leases_propose_notes(struct replica *self, const struct lease_note *notes, size_t count);

@@ -12,6 +12,7 @@ replica_src = files(
   'forwarded.c',
   'handover.c',
   'learners.c',
+  'lease_asks.c',
   'leases.c',
   'member_changes.c',
   'own_history.c',

@@ -171,6 +171,7 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     CHECK(self);
     list_init(&self->promotions.waiting);
     leases_init(self);
+    lease_asks_init(self);
     self->appends.end = &self->appends.first;
     self->barriers.groups_end = &self->barriers.groups;
     self->appends.next_batch = 1;
@@ -208,6 +209,7 @@ void replica_free(struct replica *self)
     proposals_free(self);
     forwarded_free(self);
     barriers_free(self);
+    lease_asks_free(self);
     leases_free(self);
     members_free(self);
     compactor_free(self);
@@ -334,11 +336,12 @@ static void pass_free_spent(struct replica *self)
         memmove(self->sends.items, self->sends.items + self->sends.given,
                 self->sends.count * sizeof(self->sends.items[0]));
     self->sends.spent_given = self->sends.given = 0;
-    self->leases.forward_count -= self->leases.forward_given;
-    if (self->leases.forward_count)
-        memmove(self->leases.forwards, self->leases.forwards + self->leases.forward_given,
-                self->leases.forward_count * sizeof(self->leases.forwards[0]));
-    self->leases.forward_given = 0;
+    self->lease_asks.forward_count -= self->lease_asks.forward_given;
+    if (self->lease_asks.forward_count)
+        memmove(self->lease_asks.forwards,
+                self->lease_asks.forwards + self->lease_asks.forward_given,
+                self->lease_asks.forward_count * sizeof(self->lease_asks.forwards[0]));
+    self->lease_asks.forward_given = 0;
 }
 
 /* A heartbeat that is overdue by more than an interval counts as late, once for each peer. */
@@ -401,7 +404,7 @@ static void pass_leadership(struct replica *self, const struct raft_soft_state *
     self->leaderless_since_ms = 0;
     judge_note_leader(&self->judge);
     self->leader_changes++;
-    leases_leader_changed(self);
+    lease_asks_leader_changed(self);
     self->cluster.publish_retry_ms = 0;
     self->cluster.version_check_ms = 0;
     barriers_leader_changed(self);
@@ -438,7 +441,7 @@ static void pass_ready(struct replica *self)
     for (size_t i = 0; i < ready.message_count; i++) {
         const struct raft_message *m = &ready.messages[i];
         if (m->type == RAFT_MSG_STORAGE_APPEND) {
-            leases_appended(self, m->entries, m->entry_count);
+            lease_asks_appended(self, m->entries, m->entry_count);
             appends_issue(self, m, ready.must_sync || sync);
             sync = false;
         } else if (m->type == RAFT_MSG_SNAP)
@@ -499,8 +502,8 @@ static void pass_end(struct replica *self, bool more)
     self->sends.spent_given = self->sends.spent_count;
     snapshots_hand_out(self);
     e->installed = self->snapshots.installed;
-    e->lease_forwards = self->leases.forwards;
-    e->lease_forward_count = self->leases.forward_given = self->leases.forward_count;
+    e->lease_forwards = self->lease_asks.forwards;
+    e->lease_forward_count = self->lease_asks.forward_given = self->lease_asks.forward_count;
     e->promoted = self->promotions.outcomes;
     e->promoted_count = self->promotions.outcome_count;
     e->promote_forwards = self->promotions.forwards;
@@ -544,6 +547,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     handover_run(self);
     stop_run(self);
     more |= leases_run(self);
+    lease_asks_run(self);
     publish_hand_out(self);
     publish_flush(self);
     pass_evict_entries(self);

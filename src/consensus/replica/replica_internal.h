@@ -19,6 +19,7 @@
 #include "replica/disk_health.h"
 #include "replica/forwarded.h"
 #include "replica/handover.h"
+#include "replica/lease_asks.h"
 #include "replica/leases.h"
 #include "replica/member_changes.h"
 #include "replica/own_history.h"
@@ -122,6 +123,7 @@ struct replica {
     struct promotions promotions;
     struct learner_trial trial;
     struct leases leases;
+    struct lease_asks lease_asks;
     struct compactor compactor;
     struct relief relief;
     struct slow_readers slow_readers;

@@ -46,7 +46,7 @@ void stop_run(struct replica *self)
             return;
     }
     proposals_fail_all(self, ERR_STOPPED);
-    leases_fail_all(self, ERR_DECLINED);
+    lease_asks_fail_all(self, ERR_DECLINED);
     handover_end(self);
     self->effects.stopped = true;
 }

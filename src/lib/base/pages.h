@@ -39,7 +39,7 @@ void pages_request(struct bytes part);
 /* Waits until each page has been in memory. */
 void pages_touch(struct bytes part);
 /* Waits for the pages and maps them, because hosts that reclaim idle memory ahead of need take
- * unmapped pages first. Skips pages that cannot be read. Does nothing before Linux 5.14. */
+ * unmapped pages first. Stops at a page that cannot be read. Does nothing before Linux 5.14. */
 void pages_keep(struct bytes part);
 /* For a reader that goes through `rest` from its start. If the first pages are not resident,
  * requests them and some more. Returns how many bytes may be read before the next call. */

@@ -1,0 +1,344 @@
+/* Answers keepalives, TimeToLive and lists of leases as the leader, or forwards them to it.
+ * The numbered rules are those of leases.c. */
+#include "base/bug.h"
+#include "base/units.h"
+#include "replica/replica_internal.h"
+#include "state/request.h"
+
+#include <stdlib.h>
+
+/* A question that could not be answered at once. */
+struct lease_ask {
+    struct list node; /* in lease_asks.waiting or lease_asks.away */
+    struct replica_lease_ask what;
+    uint64_t number; /* of a forward; 0: not away */
+    uint64_t start_ms;
+    uint64_t retry_ms;   /* not forwarded before this time */
+    uint64_t wait_index; /* answered only once this index is applied */
+    uint64_t round;      /* the number of the first round that begins after it arrived */
+    uint64_t note_index; /* of a checkpoint that a renewal must not overtake */
+    uint64_t note_ms;    /* when clearing the checkpoint was last proposed; 0: never */
+};
+
+static uint64_t *revoke_index_of(struct replica *self, int64_t id)
+{
+    return &self->lease_asks.revoke_indexes[(uint64_t)id % LEASE_REVOKE_SLOTS];
+}
+
+void lease_asks_appended(struct replica *self, const struct raft_entry *entries, size_t count)
+{
+    for (size_t i = 0; self->leading && i < count; i++) {
+        if (request_is_lease_revoke(entries[i].data))
+            *revoke_index_of(self, request_revoked_lease(entries[i].data)) = entries[i].index;
+    }
+}
+
+/* Rule 10. */
+static bool renewal_awaits_apply(struct replica *self, const struct lease_ask *ask)
+{
+    return self->published.index < ask->wait_index &&
+           (self->settings.renewals_await_apply ||
+            self->published.index < *revoke_index_of(self, ask->what.lease_id));
+}
+
+/* Returns false if the lease has a checkpoint, because the next leader would give it only that
+ * remaining time. The client gets its answer once an entry has cleared the checkpoint. */
+static bool renew(struct replica *self, struct lease_ask *ask, struct lease *lease)
+{
+    int64_t remaining_s;
+    if (leases_has_lost_much(self, lease, &remaining_s)) /* its checkpoint may be on its way */
+        ask->note_index = self->leases.note_index;
+    lease->deadline_ms = self->now_ms + (uint64_t)lease->ttl_s * MS_PER_S;
+    if (self->applied_index < ask->note_index || renewal_awaits_apply(self, ask))
+        return false;
+    if (lease->remaining_s <= 0 || auth_peers_standing(self).with_etcd_3_3) {
+        self->leases.renewed++;
+        return true;
+    }
+    if (!ask->note_ms || self->now_ms >= ask->note_ms + LEASE_REVOKE_RETRY_MS) {
+        ask->note_ms = self->now_ms;
+        leases_propose_notes(self, &(struct lease_note){.lease_id = lease->id}, 1);
+    }
+    return false;
+}
+
+/* True until a quorum has confirmed a round that began after the question. Requests that round. */
+static bool awaits_own_round(struct replica *self, const struct lease_ask *ask)
+{
+    if (self->leases.wanted_round < ask->round)
+        self->leases.wanted_round = ask->round;
+    return self->leases.confirmed_round < ask->round;
+}
+
+/* Rule 8. */
+static bool may_say_gone(struct replica *self, const struct lease_ask *ask)
+{
+    return !awaits_own_round(self, ask) && self->published.index >= ask->wait_index;
+}
+
+/* Rule 9. Only waits that a quorum has ended count, so a deposed leader cannot use the time up. */
+static bool may_refuse_renewal(struct replica *self, const struct lease_ask *ask)
+{
+    struct gone_waits *waits = &self->lease_asks.gone_waits;
+    if (self->now_ms >= waits->end_ms)
+        *waits = (struct gone_waits){.end_ms = self->now_ms + election_ms(self)};
+    if (waits->total_ms >= self->settings.heartbeat_ms)
+        return self->published.index >= ask->wait_index;
+    if (!may_say_gone(self, ask))
+        return false;
+    uint64_t from_ms = ask->start_ms > waits->counted_ms ? ask->start_ms : waits->counted_ms;
+    waits->total_ms += self->now_ms - from_ms;
+    waits->counted_ms = self->now_ms;
+    return true;
+}
+
+static bool answer_keep_alive(struct replica *self, struct lease_ask *ask)
+{
+    struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
+    struct replica_lease_answer answer = {0};
+    if (!lease && !may_refuse_renewal(self, ask))
+        return false;
+    if (lease) {
+        leases_take_up(self, lease);
+        if (lease->deadline_ms <= leases_expiry_ms(self) || !renew(self, ask, lease))
+            return false;
+        answer.ttl_s = lease->ttl_s;
+    }
+    publish_lease(self, ask->what.token, OK, &answer);
+    return true;
+}
+
+static bool answer_time_left(struct replica *self, const struct lease_ask *ask)
+{
+    if (self->published.index < ask->wait_index)
+        return false;
+    struct lease *lease = lease_table_find(state_leases(self->state), ask->what.lease_id);
+    struct replica_lease_answer answer = {.ttl_s = -1};
+    if (!lease && !may_say_gone(self, ask))
+        return false;
+    if (lease) {
+        leases_take_up(self, lease);
+        uint64_t left_ms =
+            lease->deadline_ms > self->now_ms ? lease->deadline_ms - self->now_ms : 0;
+        answer.ttl_s = (int64_t)(left_ms / MS_PER_S);
+        answer.granted_s = lease->ttl_s;
+    }
+    publish_lease(self, ask->what.token, OK, &answer);
+    return true;
+}
+
+static int by_deadline(const void *a, const void *b)
+{
+    const struct lease *x = *(struct lease *const *)a;
+    const struct lease *y = *(struct lease *const *)b;
+    if (x->deadline_ms != y->deadline_ms)
+        return x->deadline_ms < y->deadline_ms ? -1 : 1;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+static bool answer_list(struct replica *self, const struct lease_ask *ask)
+{
+    int64_t ids[LEASE_LIST_MAX];
+    struct lease *leases[LEASE_LIST_MAX];
+    struct lease_table *table = state_leases(self->state);
+    struct replica_lease_answer answer = {.ids = ids};
+    if (lease_table_count(table) > LEASE_LIST_MAX) {
+        publish_lease(self, ask->what.token, ERR_LIMIT, &answer);
+        return true;
+    }
+    answer.id_count = lease_table_list(table, 0, LEASE_LIST_MAX, ids);
+    for (size_t i = 0; i < answer.id_count; i++) {
+        leases[i] = lease_table_find(table, ids[i]);
+        leases_take_up(self, leases[i]);
+    }
+    if (answer.id_count)
+        qsort(leases, answer.id_count, sizeof(struct lease *), by_deadline);
+    for (size_t i = 0; i < answer.id_count; i++)
+        ids[i] = leases[i]->id;
+    publish_lease(self, ask->what.token, OK, &answer);
+    return true;
+}
+
+static bool fail(struct replica *self, const struct lease_ask *ask, err error)
+{
+    publish_lease(self, ask->what.token, error, &(struct replica_lease_answer){0});
+    return true;
+}
+
+/* Answers as the leader. Returns false if the question must wait. */
+static bool answer_here(struct replica *self, struct lease_ask *ask)
+{
+    if (self->now_ms > self->leases.confirmed_ms + election_ms(self) &&
+        !BUG(lease_expires_in_pause) && !BUG(lease_kept_unapplied))
+        self->leases.unconfirmed = true;
+    /* On congested links, every round can be too old by the time that it ends. */
+    if (self->leases.unconfirmed && awaits_own_round(self, ask)) {
+        if (ask->what.kind == LEASE_KEEP_ALIVE)
+            leases_hold_expiry(self);
+        return false;
+    }
+    switch (ask->what.kind) {
+    case LEASE_KEEP_ALIVE:
+        return answer_keep_alive(self, ask);
+    case LEASE_TIME_LEFT:
+        return answer_time_left(self, ask);
+    case LEASE_LIST:
+        return answer_list(self, ask);
+    }
+    return true;
+}
+
+/* Returns true if the question was answered. Otherwise it waits, or has been numbered and
+ * forwarded. */
+static bool judge(struct replica *self, struct lease_ask *ask)
+{
+    bool elsewhere = !self->leading || self->leader != self->member_id;
+    if (self->stopping)
+        return fail(self, ask, ERR_DECLINED);
+    if (leases_is_primary(self))
+        return answer_here(self, ask);
+    if (elsewhere && (ask->what.from_member || ask->what.kind == LEASE_LIST))
+        return fail(self, ask, ERR_NOT_LEADER);
+    if (decline_is_cut_off(self) && decline_may(self, ask->what.token))
+        return fail(self, ask, ERR_DECLINED);
+    if (!elsewhere || self->leader == RAFT_NONE || self->now_ms < ask->retry_ms)
+        return false;
+    self->lease_asks.forwards =
+        array_grow(self->lease_asks.forwards, self->lease_asks.forward_count,
+                   &self->lease_asks.forward_cap, sizeof(self->lease_asks.forwards[0]));
+    ask->number = ++self->lease_asks.ask_number;
+    self->lease_asks.forwards[self->lease_asks.forward_count++] =
+        (struct replica_lease_forward){.ask = ask->number,
+                                       .leader_id = self->leader,
+                                       .kind = ask->what.kind,
+                                       .lease_id = ask->what.lease_id};
+    return false;
+}
+
+static void put_aside(struct replica *self, struct lease_ask *ask)
+{
+    list_push(ask->number ? &self->lease_asks.away : &self->lease_asks.waiting, &ask->node);
+}
+
+void replica_ask_leases(struct replica *self, const struct replica_lease_ask *asks, size_t count,
+                        uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    leases_watch_time(self);
+    for (size_t i = 0; i < count; i++) {
+        struct lease_ask ask = {.what = asks[i],
+                                .start_ms = now_ms,
+                                .wait_index = raft_commit(self->raft),
+                                .round = self->leases.asked_round + 1};
+        if (judge(self, &ask))
+            continue;
+        struct lease_ask *kept = malloc(sizeof(*kept));
+        CHECK(kept);
+        *kept = ask;
+        put_aside(self, kept);
+    }
+}
+
+static void ask_free(struct lease_ask *ask)
+{
+    list_remove(&ask->node);
+    free(ask);
+}
+
+void replica_lease_answered(struct replica *self, uint64_t number, err error,
+                            const struct replica_lease_answer *answer, uint64_t now_ms)
+{
+    self->now_ms = now_ms;
+    LIST_FOREACH (node, &self->lease_asks.away) {
+        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
+        if (ask->number != number)
+            continue;
+        if (err_ok(error)) {
+            publish_lease(self, ask->what.token, OK, answer);
+            ask_free(ask);
+            return;
+        }
+        list_remove(&ask->node);
+        ask->number = 0;
+        ask->retry_ms = now_ms + ASK_RETRY_MS;
+        list_push(&self->lease_asks.waiting, &ask->node);
+        return;
+    }
+}
+
+void lease_asks_leader_changed(struct replica *self)
+{
+    struct list *node;
+    while ((node = list_pop(&self->lease_asks.away))) {
+        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
+        ask->number = 0; /* a late answer is ignored */
+        ask->retry_ms = self->now_ms;
+        list_push(&self->lease_asks.waiting, &ask->node);
+    }
+}
+
+/* Fails a question that has waited too long, with the error that names the cause. */
+static bool ask_expired(struct replica *self, const struct lease_ask *ask)
+{
+    if (self->now_ms >= ask->start_ms + request_timeout_ms(self))
+        return fail(self, ask, self->leader == RAFT_NONE ? ERR_NO_LEADER : ERR_TIMEOUT);
+    if (leases_is_primary(self) && self->published.index < ask->wait_index &&
+        self->now_ms >= ask->start_ms + WAIT_APPLIED_MS)
+        return fail(self, ask, ERR_TIMEOUT_WAIT_APPLIED_INDEX);
+    return false;
+}
+
+void lease_asks_run(struct replica *self)
+{
+    struct list again;
+    list_init(&again);
+    if (decline_is_cut_off(self) && self->leader == RAFT_NONE)
+        lease_asks_leader_changed(self);
+    while (!list_empty(&self->lease_asks.waiting))
+        list_push(&again, list_pop(&self->lease_asks.waiting));
+    while (!list_empty(&again)) {
+        struct lease_ask *ask = LIST_ENTRY(list_pop(&again), struct lease_ask, node);
+        if (judge(self, ask) || ask_expired(self, ask))
+            free(ask);
+        else
+            put_aside(self, ask);
+    }
+    LIST_FOREACH_SAFE (node, after, &self->lease_asks.away) {
+        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
+        if (self->now_ms < ask->start_ms + request_timeout_ms(self))
+            break; /* the oldest is first, but for a few that were asked again */
+        (void)ask_expired(self, ask);
+        ask_free(ask);
+    }
+    leases_ask_quorum(self); /* for the questions that still wait */
+}
+
+void lease_asks_fail_all(struct replica *self, err error)
+{
+    struct list *lists[] = {&self->lease_asks.waiting, &self->lease_asks.away};
+    for (size_t i = 0; i < 2; i++) {
+        while (!list_empty(lists[i])) {
+            struct lease_ask *ask = LIST_ENTRY(list_pop(lists[i]), struct lease_ask, node);
+            (void)fail(self, ask, error);
+            free(ask);
+        }
+    }
+}
+
+void lease_asks_init(struct replica *self)
+{
+    list_init(&self->lease_asks.waiting);
+    list_init(&self->lease_asks.away);
+}
+
+void lease_asks_free(struct replica *self)
+{
+    struct list *lists[] = {&self->lease_asks.waiting, &self->lease_asks.away};
+    for (size_t i = 0; i < 2; i++) {
+        LIST_FOREACH_SAFE (node, after, lists[i]) {
+            free(LIST_ENTRY(node, struct lease_ask, node));
+        }
+        list_init(lists[i]);
+    }
+    free(self->lease_asks.forwards);
+}
