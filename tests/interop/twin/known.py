@@ -32,7 +32,7 @@ class Row:
 
 def its_member_is_removed(row):
     """As the operator has ordered. If only etcd has done that, its play gives nothing to compare the rest with."""
-    return [(call.began, math.inf) for journal in (row.journal, row.twin)
+    return [(call.began, math.inf) for journal in (row.journal, row.twin) if journal
             for command, call in row.other_commands("remove", journal=journal)
             if row.caller.members == (command.target,) and not call.error]
 

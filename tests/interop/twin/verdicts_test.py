@@ -33,8 +33,9 @@ def faults_are_found_and_luck_is_not():
 
 
 def journal(story, failing=(), answers=()):
-    """The writer fails in these seconds, and the commands get these errors."""
-    calls = [("at2 put", second, "timeout" * (second in failing)) for second in range(SECONDS)]
+    """The client fails in these seconds, and the commands get these errors."""
+    calls = [("at2 " + story.clients[0].kinds[0], second, "request timed out" * (second in failing))
+             for second in range(SECONDS)]
     calls += [(name + " " + c.kind, c.at, error) for (name, c), error in zip(story.operators.items(), answers, strict=True)]
     return Journal("ended\t%d\n" % SECONDS + "".join("call\t%s\t%f\t%f\t%s\n" % (row, at, at, error)
                                                      for row, at, error in calls))
@@ -57,11 +58,44 @@ def a_removal_excuses_only_the_time_after_it():
     assert worse(story, journal(story, range(5, SECONDS), ["", ""]), journal(story, after, ["", ""])) == {"failures", "pause"}
 
 
+def a_removal_by_etcd_alone_ends_the_comparison():
+    story = Story(3, (), WRITER, (Command("remove", ALL, 10, target=2),))
+    removed = journal(story, range(10, SECONDS), [""])
+    assert "pause" not in worse(story, journal(story, range(20, 30), ["timeout"]), removed)
+    assert "pause" in worse(story, journal(story, range(2, 8), ["timeout"]), removed)
+
+
 def a_stop_excuses_one_second():
     story = Story(3, (Trouble("dead", (0,), 1, 20), Trouble("stopped", (1,), 5, 10)), WRITER)
     theirs = journal(story, range(7, 15))
     assert not worse(story, journal(story, range(5, 15)), theirs)
     assert worse(story, journal(story, range(5, 18)), theirs) == {"pause"}
+
+
+def only_a_stop_that_costs_the_quorum_is_excused():
+    def is_excused(stopped):
+        story = Story(3, (Trouble("stopped", stopped, 5, 10),), WRITER)
+        return not worse(story, journal(story, [5]), journal(story))
+
+    assert is_excused((0, 1)) and not is_excused((0,))
+
+
+def only_a_congested_leader_excuses_a_renewal():
+    def is_excused(narrow, kind, second):
+        story = Story(3, (Trouble("narrow-links", narrow, 5, 10),), (Client("at2", (2,), 5, (kind,)),))
+        return "failures" not in worse(story, journal(story, [second]), journal(story))
+
+    assert is_excused((0,), "renew", 10)
+    assert not any((is_excused((1,), "renew", 10), is_excused((0,), "put", 10), is_excused((0,), "renew", 16)))
+
+
+def only_a_needed_full_disk_excuses_a_new_voter():
+    def is_excused(size, failing):
+        story = Story(size, (Trouble("full-disk", (1,), 1, 10),), WRITER, (Command("add-voter", ALL, 3),))
+        return not worse(story, journal(story, failing, [""]), journal(story, [], ["unhealthy cluster"]))
+
+    assert is_excused(3, range(3, 12))
+    assert not any((is_excused(5, range(3, 12)), is_excused(3, [2]), is_excused(3, [20])))
 
 
 def only_a_risk_excuses_a_refusal():
@@ -85,4 +119,6 @@ def a_refusal_by_etcd_is_a_failure():
 
 if __name__ == "__main__":
     run_cases([faults_are_found_and_luck_is_not, a_bad_trouble_hides_no_later_failure, a_refusal_by_etcd_is_a_failure,
-               a_removal_excuses_only_the_time_after_it, a_stop_excuses_one_second, only_a_risk_excuses_a_refusal])
+               a_removal_excuses_only_the_time_after_it, a_removal_by_etcd_alone_ends_the_comparison,
+               a_stop_excuses_one_second, only_a_stop_that_costs_the_quorum_is_excused, only_a_risk_excuses_a_refusal,
+               only_a_congested_leader_excuses_a_renewal, only_a_needed_full_disk_excuses_a_new_voter])
