@@ -9,10 +9,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#ifndef MADV_POPULATE_READ /* before glibc 2.35 */
-#define MADV_POPULATE_READ 22
-#endif
-
 #define GROUP_PAGES  32
 #define ALL_RESIDENT UINT32_MAX
 #define MEMO_MS      4000
@@ -173,11 +169,17 @@ void pages_touch(struct bytes part)
         (void)data[part.len - 1];
 }
 
+/* Not MADV_POPULATE_READ: before Linux 6.9 it retries a block that cannot be read for ever. */
 void pages_keep(struct bytes part)
 {
-    uintptr_t start = page_start(part.data);
-    if (part.len)
-        (void)madvise((void *)start, (uintptr_t)bytes_end(part) - start, MADV_POPULATE_READ);
+    pages_touch(pages_part(part, part.len - 1, 1));
+    for (size_t at = 0; has_mincore && at < part.len; at += group_bytes()) {
+        uint32_t bits = group_look(bytes_skip(part, at));
+        for (size_t page = 0; page < GROUP_PAGES; page++) {
+            if (bits >> page & 1)
+                pages_touch(pages_part(part, at + (page << page_shift), 1));
+        }
+    }
 }
 
 size_t pages_read_ahead(struct bytes rest)

@@ -38,8 +38,9 @@ bool pages_are_resident(struct pages_memo *memo, struct bytes map, struct bytes 
 void pages_request(struct bytes part);
 /* Waits until each page has been in memory. */
 void pages_touch(struct bytes part);
-/* Waits for the pages and maps them, because hosts that reclaim idle memory ahead of need take
- * unmapped pages first. Stops at a page that cannot be read. Does nothing before Linux 5.14. */
+/* After pages_request: waits for the last page, and maps those that have arrived, because hosts
+ * that reclaim idle memory take unmapped pages first. Never asks again for a page that is missing.
+ */
 void pages_keep(struct bytes part);
 /* For a reader that goes through `rest` from its start. If the first pages are not resident,
  * requests them and some more. Returns how many bytes may be read before the next call. */

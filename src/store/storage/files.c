@@ -296,8 +296,7 @@ bool store_preload(struct storage_store *self)
         return true;
     }
     pages_request(slice);
-    pages_touch(bytes_skip(slice, slice.len - 1)); /* keeps the disk's queue short */
-    pages_keep(slice);
+    pages_keep(slice); /* its wait keeps the disk's queue short */
     self->preload.offset += slice.len;
     self->preload.bytes += slice.len;
     return true;

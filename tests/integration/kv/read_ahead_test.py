@@ -4,7 +4,6 @@
     read_ahead_test.py ETCD DISK_FAULT
 """
 import contextlib
-import platform
 import re
 import sys
 from pathlib import Path
@@ -13,7 +12,7 @@ from harness.client import Client, b64, post, rpc
 from harness.cluster import Cluster
 from harness.faults import Fault
 from harness.memory import disk_read_bytes, evict, start_cold, threads, wait_stored
-from harness.verdict import leave, skip, skip_part
+from harness.verdict import leave, skip
 from harness.waiting import PATIENCE_S, wait_for
 from harness.watching import Stream
 
@@ -66,10 +65,7 @@ def check_mapped(member):
         maps = Path("/proc/%d/smaps" % member.process.pid).read_text()
         return sum(int(kib) << 10 for kib in re.findall(r"/member/store/.*\n(?:.*\n)*?Rss: +(\d+)", maps))
 
-    if tuple(map(int, re.findall(r"\d+", platform.release())[:2])) < (5, 14):
-        skip_part("mapping the preloaded pages needs Linux 5.14")
-    else:
-        wait_for(lambda: mapped_bytes() > 0.75 * STORE_BYTES, lambda: f"more than {mapped_bytes()} bytes are mapped")
+    wait_for(lambda: mapped_bytes() > 0.75 * STORE_BYTES, lambda: f"more than {mapped_bytes()} bytes are mapped")
 
 
 def share_read_by(read, member):

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #define MAP_BYTES ((size_t)8 << 20)
 
@@ -33,8 +34,29 @@ static void one_eviction_voids_all_that_is_remembered(void **state)
     assert_int_equal(munmap(data, MAP_BYTES), 0);
 }
 
+/* A page may be missing because its block cannot be read, and each new try would stall the caller.
+ */
+static void keeping_reads_no_missing_page_but_the_last(void **state)
+{
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    unsigned char resident[70];
+    const size_t count = sizeof(resident), len = count * page;
+    uint8_t *data = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    (void)madvise(data, len, MADV_NOHUGEPAGE);
+    pages_probe();
+    data[3 * page] = data[40 * page] = 1;
+    pages_keep(BYTES_NONE);
+    pages_keep(bytes_of(data + 100, len - 200));
+    assert_int_equal(mincore(data, len, resident), 0);
+    for (size_t i = 0; i < count; i++)
+        assert_int_equal(resident[i] & 1, i == 3 || i == 40 || i == count - 1);
+    assert_int_equal(munmap(data, len), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(one_eviction_voids_all_that_is_remembered)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_eviction_voids_all_that_is_remembered),
+        cmocka_unit_test(keeping_reads_no_missing_page_but_the_last)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
