@@ -123,7 +123,7 @@ class Site:
 
     def _forget_connections(self):
         self.admin.sh("rm -rf /root/.ansible/cp")
-        for host in [self.admin, *self.hosts.values()]:
+        for host in [self.admin, self.client, *self.hosts.values()]:
             host.sh("ip neigh flush all")
 
     def lose(self, name):
