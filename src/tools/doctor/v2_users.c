@@ -5,8 +5,9 @@
 void v2_users_check(struct host *host, const struct mvcc_view *view)
 {
     const Doctorpb__Chart *running = host->facts.running;
-    if (!v2_auth_enabled(view) ||
-        (running && running->has_users)) /* backups are a root's already */
+    /* The files of a running member lack its latest changes. */
+    bool has_v2_users = v2_auth_enabled(view) || (running && running->has_v2_users);
+    if (!has_v2_users || (running && running->has_users)) /* backups are a root's already */
         return;
     if (running && host->facts.backups.lack_user) /* a stopped member may have v3 users */
         host_say(host, FINDING_FAIL, "v2-users",
