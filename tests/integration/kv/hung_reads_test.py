@@ -61,6 +61,7 @@ def elections_hashes_and_the_status_page_leave_the_loop_free():
         post(member, "election/campaign", {"name": b64("e"), "value": b64("me"), "lease": client.grant(3600)})
         for _ in range(6):  # only the rows of a full segment lie in a file
             client.put(b"filler", bytes(1 << 20))
+        wait_stored(client)
         calls = [(post, member, "election/leader", {"name": b64("e")}),
                  (post, member, "maintenance/hashkv", {"revision": revision}),
                  (page, member, "status/versions?key=" + b64("key"))]
@@ -79,6 +80,7 @@ def the_v2_api_leaves_the_loop_free():
         for key in "ab":
             page(leader, "v2/keys/" + key, b"value=old")
         wait_same(members)
+        wait_stored(Client(hung))
         with reads_hang(hung) as begin:
             listed, got = begin(page, hung, "v2/keys/"), begin(page, hung, "v2/keys/a")
             written = begin(page, hung, "v2/keys/b", b"value=new")
@@ -126,6 +128,7 @@ def a_lock_that_is_freed_and_compacted_during_a_fetch_is_taken():
     with running() as (member,):
         first, second = ({"name": b64("l"), "lease": Client(member).grant(3600)} for _ in range(2))
         held = post(member, "lock/lock", first)["key"]
+        wait_stored(Client(member))
         with reads_hang(member) as begin:
             waiter = begin(post, member, "lock/lock", second)
             post(member, "kv/compaction", {"revision": post(member, "lock/unlock", {"key": held})["header"]["revision"]})
@@ -190,6 +193,7 @@ def a_leader_that_cannot_apply_hands_over():
         client = Client(other)
         client.put(b"key", b"kept")
         wait_same(members)
+        wait_stored(Client(hung))
         with reads_hang(hung):
             move = rpc.MoveLeaderRequest(targetID=Client(hung).member_id())
             wait_for(lambda: leader_of(members) is hung or Client(wait_leader(members)).call("MoveLeader", move)[0], "it leads")
