@@ -495,7 +495,8 @@ class Comparison:
             for name, value in names.items():
                 forms = (value, value.zfill(16), value.lstrip("0"), str(int(value, 16)))
                 for form in (":" + value,) if name == "P" else forms:
-                    texts = [t.replace(form, "{%s}" % name) for t in texts]
+                    whole = form if name == "P" else "(?<![0-9a-f])%s(?![0-9a-f])" % form  # not within a random id
+                    texts = [re.sub(whole, "{%s}" % name, t) for t in texts]
             if "member" in line:  # ids are random: so is their order, and how long they are
                 texts[0] = "\n".join(sorted(re.split(r"[\n{},\"]", re.sub(" +", " ", texts[0]))))
             answers.append((code, "" if "protobuf" in line else LEFT.sub(
