@@ -36,7 +36,7 @@ PROTOBUF = "3.25.5"
 KUBERNETES = "kubernetes-server=1.34.3"
 SEAWEEDFS = "seaweedfs=4.18"
 HELM = "kubernetes-helm=3.19"
-PREVIOUS_COMMIT = "6631ab3"  # of the previous release, 0.4.0
+PREVIOUS_COMMIT = "9ad6997"  # of the previous release, 0.5.0
 PREVIOUS = "coracle-" + PREVIOUS_COMMIT
 
 # build(folder) fills an empty folder; `result` is the path in it that tests use; `key` returns bytes to hash.
@@ -264,6 +264,7 @@ RECIPES = {
     "coracle-14e6a3c": our_release("14e6a3c", "etcd-backup"),
     "coracle-b46ba1e": our_release("b46ba1e", "etcd-backup"),
     "coracle-6631ab3": our_release("6631ab3", "etcd-backup"),
+    "coracle-9ad6997": our_release("9ad6997", "etcd-backup"),
 }
 IN_NO_TIER = {"guest-selinux", "guest-arm64-16k"}
 
