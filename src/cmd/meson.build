@@ -17,7 +17,7 @@ ctl_v2_dep = declare_dependency(dependencies: ctl_v2_deps, link_with: static_lib
 
 # etcdctl but for its main, so that its tests can link it.
 etcdctl_inc = include_directories('.')
-etcdctl_deps = [doctor_dep, tool_dep, ctl_v2_dep, snapshot_dep, m_dep]
+etcdctl_deps = [doctor_dep, tool_dep, ctl_v2_dep, snapshot_dep, conns_dep, m_dep]
 etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_alarm.c',
   'etcdctl/cmd_auth.c',
@@ -26,6 +26,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_check_perf.c',
   'etcdctl/cmd_cluster_health.c',
   'etcdctl/cmd_compaction.c',
+  'etcdctl/cmd_dashboard.c',
   'etcdctl/cmd_defrag.c',
   'etcdctl/cmd_del.c',
   'etcdctl/cmd_doctor.c',
@@ -55,6 +56,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_watch.c',
   'etcdctl/commands.c',
   'etcdctl/complete_values.c',
+  'etcdctl/dashboard_relay.c',
   'etcdctl/endpoint.c',
   'etcdctl/load.c',
   'etcdctl/member_ask.c',
@@ -114,7 +116,6 @@ backup_exe = executable('etcd-backup', files(
   'backup/drill_compare.c',
   'backup/drill_process.c',
   'backup/main.c',
-  'backup/metrics_server.c',
   'backup/moment.c',
   'backup/nightly_copies.c',
   'backup/nightly_folder.c',

@@ -6,11 +6,13 @@
 #include "backup/backup.h"
 #include "backup/days.h"
 #include "backup/drill_process.h"
-#include "backup/metrics_server.h"
 #include "backup/space.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/metrics.h"
 #include "base/url.h"
+#include "conns/http_server.h"
+#include "rpc/http_target.h"
 #include "tool/tool_log.h"
 
 #include <malloc.h>
@@ -96,10 +98,21 @@ static int start_drills(struct ctl *ctl, const char *temp_dir, struct follow_set
     return drill_process_start(process, &drill);
 }
 
-static int metrics_listen(struct ctl *ctl, const char *text, struct metrics_server **ret_server)
+static void metrics_serve(void *ctx, struct http_exchange *exchange, struct bytes body)
+{
+    AUTO(buf_done) struct buf text = {0};
+    if (!bytes_equal(http_target_path(http_exchange_target(exchange)), BYTES_LIT("/metrics")))
+        http_response(exchange, 404, "text/plain", BYTES_LIT("only /metrics is served here\n"));
+    else if (err_ok(metrics_text(&text)))
+        http_response(exchange, 200, "text/plain; version=0.0.4", buf_bytes(&text));
+    else
+        http_exchange_abort(exchange);
+}
+
+static int metrics_listen(struct ctl *ctl, const char *text, struct http_server **ret_server)
 {
     struct url url;
-    struct io_address address;
+    struct http_server_config config = {.loop = ctl->loop, .request = metrics_serve};
     const char *why;
     if (url_parse(&ctl->arena, bytes_str(arena_printf(&ctl->arena, "http://%s", text)), &url, &why)
             .code)
@@ -107,9 +120,9 @@ static int metrics_listen(struct ctl *ctl, const char *text, struct metrics_serv
     const char *host = strcmp(url.host, "localhost") == 0 ? "127.0.0.1" : url.host;
     if (!*host)
         host = io_address_has_ipv6() ? "::" : "0.0.0.0";
-    if (io_address_parse(host, url.port, &address).code)
+    if (io_address_parse(host, url.port, &config.address).code)
         return ctl_fail(CTL_BAD_ARGS, "--metrics-addr must be IP:PORT, not \"%s\"", text);
-    err e = metrics_server_new(ctl->loop, &address, ret_server);
+    err e = http_server_new(&config, ret_server);
     if (e.code)
         return ctl_fail(CTL_ERROR, "cannot listen at %s: %s", text,
                         err_is(e, ERR_EXISTS) ? "the address is in use" : err_text(e));
@@ -187,7 +200,7 @@ static int run(struct ctl *ctl, const struct follow_options *options,
     settings.connection = &ctl->options;
     settings.space_refusal = space_refusal_of_object;
     settings.state_dir = options->state_dir;
-    struct metrics_server *server = NULL;
+    struct http_server *server = NULL;
     AUTO(drill_process_done) struct drill_process drills = {0};
     int code = settings_take(options, &settings);
     if (!code && settings.drill_interval_ms)
@@ -213,7 +226,7 @@ static int run(struct ctl *ctl, const struct follow_options *options,
             LOG_STR("keep", options->keep));
     code = run_threads(ctl, &settings);
     log_done();
-    metrics_server_free(server);
+    http_server_free(server);
     return code;
 }
 

@@ -4,6 +4,7 @@
 #include "etcdctl/cluster.h"
 #include "etcdctl/complete_values.h"
 #include "etcdctl/concurrency.h"
+#include "etcdctl/dashboard.h"
 #include "etcdctl/kv.h"
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
@@ -377,6 +378,17 @@ static const struct command commands[] = {
      .options_bytes = sizeof(struct endpoint_options),
      .children = endpoint_commands,
      .child_count = COUNT(endpoint_commands)},
+    {.name = "dashboard",
+     .use = "dashboard [options] [flags]",
+     .brief = "Serves the status page to a local browser, with etcdctl's certificates and login",
+     .more = "Prints a secret address on 127.0.0.1, and runs until you press Ctrl-C.\n"
+             "With authentication on, a certificate opens Overview and Events. For the other tabs, "
+             "add --user.",
+     .group = GROUP_CLUSTER,
+     .flags = dashboard_flags,
+     .options_bytes = sizeof(struct dashboard_options),
+     .run = command_run_dashboard,
+     .yields = true},
     {.name = "top",
      .use = "top [options] [flags]",
      .brief = "Shows which clients, prefixes or methods have caused the last minute's load",

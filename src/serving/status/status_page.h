@@ -6,7 +6,8 @@
  *     /status/range, watch, …    methods that only read, by GET           as the method's rule says
  *
  * Everything but the login is a GET, because a browser's certificate counts for nothing else
- * (front/access.c). So no path here may ever change anything. */
+ * (front/access.c). So no path here may ever change anything. `etcdctl dashboard` relies on that
+ * too, and passes only names of lower-case letters and dots. */
 #pragma once
 
 #include "front/service.h"

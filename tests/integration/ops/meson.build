@@ -12,6 +12,7 @@ process_tests += [
   ['ops-problems', 'ordinary', [files('problems_test.py'), build_root, 'data']],
   ['ops-problems-browser', 'release', [files('problems_test.py'), build_root, 'browser'], {'fronts': 0}],
   ['ops-status-page', 'ordinary', [files('status_page_test.py'), build_root]],
+  ['ops-dashboard', 'ordinary', [files('dashboard_test.py'), build_root]],
   ['ops-status-paths', 'ordinary', [files('status_paths_test.py'), build_root], {'fronts': 2}],
   ['ops-status-keys', 'release', [files('status_keys_test.py'), build_root, '1000000'], {'build': 'plain'}],
   ['ops-status-unread', 'release', [files('status_unread_test.py'), build_root], {'build': 'plain'}],

@@ -39,11 +39,16 @@ function sampleFeed(signal) {
   };
 }
 
+// The path under `etcdctl dashboard`: /SECRET/HOST:PORT/.
+const isInDashboard = /^\/[0-9a-f]{32}\/[^/]+:\d+\/$/.test(location.pathname);
+
 // A member chooses its own URLs, so only http and https become a link.
 function pageOf(member) {
   const urls = member.client_urls.filter(url => URL.canParse(url)).map(url => new URL(url));
   const url = urls.find(u => u.protocol === location.protocol) ?? urls.find(u => /^https?:$/.test(u.protocol));
-  return url && `${url.origin}/status/`;
+  if (!url) return undefined;
+  const port = url.port || (url.protocol === "https:" ? 443 : 80);
+  return isInDashboard ? `../${url.hostname}:${port}/` : `${url.origin}/status/`;
 }
 
 function memberCard(report, member) {
