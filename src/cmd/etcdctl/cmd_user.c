@@ -70,6 +70,11 @@ int command_run_user_add(struct ctl *ctl, const void *opaque, struct strings arg
     code = ctl_call_untimed(ctl, &client_auth_user_add, &request.base, &response);
     if (code)
         return code;
+    if (!password[0] && !options->no_password)
+        (void)fputs(
+            "Warning: the password is empty, so any client can log in as this user. Set one with "
+            "`etcdctl user passwd`.\n",
+            stderr);
     return print_done(ctl, response, ((const Etcdserverpb__AuthUserAddResponse *)response)->header,
                       arena_printf(&ctl->arena, "User %s created", name));
 }
@@ -95,6 +100,11 @@ int command_run_user_passwd(struct ctl *ctl, const void *opaque, struct strings 
     code = ctl_call_untimed(ctl, &client_auth_user_change_password, &request.base, &response);
     if (code)
         return code;
+    if (!password[0])
+        (void)fputs(
+            "Warning: the new password is empty, and the old one no longer works. Run the command "
+            "again to set one.\n",
+            stderr);
     return print_done(ctl, response,
                       ((const Etcdserverpb__AuthUserChangePasswordResponse *)response)->header,
                       "Password updated");

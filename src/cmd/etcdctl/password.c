@@ -31,5 +31,11 @@ const char *password_word(struct ctl *ctl)
     while (c == ' ' || c == '\t');
     for (; c != EOF && !isspace(c) && len < sizeof(word); c = getchar())
         word[len++] = (char)c;
+    /* Without a look at what follows the blank, because that read could wait for ever. */
+    if (c == ' ' || c == '\t')
+        (void)fputs(
+            "Warning: --interactive=false cuts the password at its first blank. To keep the whole "
+            "line, leave the flag out and enter the password twice.\n",
+            stderr);
     return arena_copy_str(&ctl->arena, bytes_of(word, len));
 }

@@ -14,7 +14,7 @@ import urllib.request
 
 from harness.certificates import make_certificates
 from harness.cluster import Cluster, debian_etcd
-from harness.programs import clean_environment
+from harness.programs import clean_environment, run
 from harness.waiting import PATIENCE_S, wait_for
 
 from common import CHEAP_PASSWORDS, Etcdctl, equal
@@ -124,6 +124,17 @@ def ways_to_log_in(ctl, member):
     assert "FailedPrecondition" not in errors and "permission denied" in errors, errors
 
 
+def weakened_passwords_are_reported(ctl):
+    for line, typed, warning in [
+        ("add empty --interactive=false", "\n", "is empty"), ("add colon:", "", "is empty"), ("add none --no-password", "", ""),
+        ("add bob --interactive=false", "two words\n", "first blank"), ("passwd bob --interactive=false", "", "is empty"),
+        ("passwd bob --interactive=false", "word\r\n", ""), ("passwd bob", "two words\n" * 2, ""),
+    ]:
+        said = run(*ctl.command, ROOT, "user", *line.split(), stdin=typed).stderr
+        assert warning in said and bool(said) == bool(warning), (line, said)
+    ctl("--user=bob:two words", "user", "get", "bob")
+
+
 def the_terminal_hides_the_password(ctl):
     for interrupt in False, True:
         keyboard, terminal = pty.openpty()
@@ -169,6 +180,7 @@ def main():
         calls_outlive_tokens(ctl, cluster.members[0])
         ways_to_log_in(ctl, cluster.members[0])
         the_terminal_hides_the_password(ctl)
+        weakened_passwords_are_reported(ctl)
         auth_check_agrees_with_the_server(ctl)
         if len(sys.argv) > 2:  # etcd serves /v2/members only with --enable-v2
             assert "cluster is healthy" in ctl(ANN, "cluster-health")
