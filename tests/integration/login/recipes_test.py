@@ -50,10 +50,14 @@ def main():
         with Cluster(etcd, flags=[CHEAP_PASSWORDS, "--client-cert-auth", "--enable-v2"], tls="pki") as cluster:
             url = "https://" + cluster.members[0].secure_client
             variables = dict(PATH=os.path.dirname(etcdctl) + ":" + os.environ["PATH"], ETCDCTL_ENDPOINTS=url,
-                             ETCDCTL_COMMAND_TIMEOUT="30s", ETCDCTL_DIAL_TIMEOUT="30s", ROOT_PASSWORD="r",
-                             ANN_PASSWORD="a", VIEWER_PASSWORD="v", **certificate("root"))
-            script = "".join(commands for place in RECIPES for commands, _ in blocks(*place))
-            run("sh", "-euc", script, environment=variables, timeout_s=600)
+                             ETCDCTL_COMMAND_TIMEOUT="30s", ETCDCTL_DIAL_TIMEOUT="30s", **certificate("root"))
+            unanswered = blocks(*RECIPES[0])[0][0]
+            run("sh", "-c", unanswered, environment=variables, status=128)
+            equal(run(etcdctl, "user", "list", environment=variables).stdout, "")
+            for place, password in zip(RECIPES, ("pass phrase", "a", "v", ""), strict=True):
+                for commands, _ in blocks(*place):
+                    run("sh", "-euc", commands, environment=variables, stdin=2 * (password + "\n"), timeout_s=600)
+            run(etcdctl, "--user=root:pass phrase", "user", "list", environment=variables)
             run(etcdctl, "snapshot", "save", "backup.db", environment=variables | certificate("backup"))
             run(etcdutl, "snapshot", "status", "backup.db")
             try_users(Etcdctl(etcdctl, url))

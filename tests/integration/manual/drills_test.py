@@ -6,7 +6,7 @@ import shutil
 import sys
 
 from ledger import blocks, check_all_ran
-from reader import enter, installed
+from reader import PASSWORD, enter, installed
 
 SHIFT = "/usr/lib/clock_shift.so"
 LOSE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /var/lib/etcd/member"
@@ -76,10 +76,11 @@ def wrong_clock(reader):
 
 def lost_password(reader):
     admin = reader.hosts["admin"]
-    enter(admin, "ROOT_PASSWORD=second; rm pki/root.*; etcdutl cert revoke pki root; "
+    enter(admin, "rm pki/root.*; etcdutl cert revoke pki root; "
           "etcdutl cert create pki --clients root")
-    reader.follow("disaster-recovery.md", "Reset a lost root password")
-    enter(admin, "etcdctl --user root:first user list 2>&1 | grep 'authentication failed'")
+    enter(admin, *blocks("disaster-recovery.md", "Reset a lost root password")[0], password="second")
+    enter(admin, "etcdctl --user root:second user get root", "User: root\nRoles: root\n")
+    enter(admin, "etcdctl --user 'root:%s' user list 2>&1 | grep 'authentication failed'" % PASSWORD)
 
 
 def check_whole(reader, written):

@@ -11,7 +11,7 @@ from harness.packages import make_deb
 from harness.programs import need, run
 
 from ledger import blocks, check_all_ran
-from reader import copy, enter, installed, serving
+from reader import PASSWORD, copy, enter, installed, serving
 
 AS_APP = "ETCDCTL_CERT=pki/app.crt ETCDCTL_KEY=pki/app.key etcdctl "
 CURL = "curl -s --cacert pki/ca.crt --cert pki/%s.crt --key pki/%s.key "
@@ -22,7 +22,7 @@ def at(host):
 
 
 def looking(reader):
-    for page in "etcdctl.md", "leases.md", "doctor.md", "troubleshooting.md", "top-and-du.md", "status-page.md":
+    for page in "etcdctl.md", "leases.md", "doctor.md", "troubleshooting.md", "top-and-du.md":
         reader.follow(page)
     enter(reader.admin, CURL % ("app", "app") + "-f https://192.168.0.11:2379/status/data")
     reader.follow("monitoring.md", "Health checks: liveness and readiness probes")
@@ -30,7 +30,6 @@ def looking(reader):
 
 
 def users(reader):
-    enter(reader.admin, "ANN_PASSWORD=a VIEWER_PASSWORD=v")
     reader.follow("security.md", "Restrict a team to a key prefix", "Create a read-only user",
                   "Create a user for the Kubernetes API server", "Create a client certificate without a common name")
     reader.follow("json-api.md")
@@ -45,7 +44,7 @@ def proxies(reader):
     with serving(reader.admin, gateway):
         enter(reader.admin, "ETCDCTL_ENDPOINTS=https://127.0.0.1:23790 etcdctl put a b", "OK\n", repeat=True)
     with serving(reader.admin, grpc_proxy):
-        enter(reader.admin, "ETCDCTL_ENDPOINTS=http://127.0.0.1:23790 etcdctl --user root:$ROOT_PASSWORD put a b",
+        enter(reader.admin, "ETCDCTL_ENDPOINTS=http://127.0.0.1:23790 etcdctl --user 'root:%s' put a b" % PASSWORD,
               "OK\n", repeat=True)
 
 

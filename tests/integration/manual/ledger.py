@@ -20,7 +20,7 @@ HEADING_OR_BLOCK = re.compile(r"^#+ ([^\n]*)|^ *```(\w*)\n(.*?)^ *```\n(?:\n```t
 _scripts = []
 
 
-def _in_pages():
+def in_pages():
     """{(page, heading, number within that section): (commands, output)}"""
     found = {}
     for page in PAGES:
@@ -47,14 +47,14 @@ def _in_ledger():
 
 def blocks(page, heading=None):
     """(commands, output) of each block of a page, or of those between a heading and the next one."""
-    found = [block for place, block in _in_pages().items() if place[0] == page and heading in (None, place[1])]
+    found = [block for place, block in in_pages().items() if place[0] == page and heading in (None, place[1])]
     assert found, "no commands in %s, %s" % (page, heading)
     return found
 
 
 def own_commands():
     """The blocks that the ledger gives to the running test."""
-    pages = _in_pages()
+    pages = in_pages()
     found = [pages[place][0] for place, runner in _in_ledger().items() if HERE.parent / runner == THIS_TEST]
     assert found, "ledger.txt does not name %s" % THIS_TEST
     return found
@@ -71,7 +71,7 @@ def check_all_ran():
 
 def mismatches():
     """The Chinese guide needs no entries, because pages_test.py compares its blocks with the English ones."""
-    pages, ledger = {place for place in _in_pages() if not place[0].endswith(".zh.md")}, _in_ledger()
+    pages, ledger = {place for place in in_pages() if not place[0].endswith(".zh.md")}, _in_ledger()
     for place in sorted(pages - ledger.keys()):
         yield "no test runs this block (see tests/integration/manual/ledger.txt): %s | %s | %d" % place
     for place in sorted(ledger.keys() - pages):

@@ -9,7 +9,8 @@ import subprocess
 import sys
 import tempfile
 
-from ledger import MANUAL, PAGES, ROOT, blocks, mismatches
+from ledger import MANUAL, PAGES, ROOT, blocks, in_pages, mismatches
+from pasting import needed_variables, stops_without
 
 sys.path.append(str(ROOT / "scripts/docs"))
 from site_hooks import navigation
@@ -106,6 +107,13 @@ def packaged_settings():
         yield from ("%s drops the package's %s" % (page, name) for name in sorted(names) if name not in commands)
 
 
+def unset_variables():
+    for place, (commands, _) in in_pages().items():
+        for name in needed_variables(commands):
+            if not stops_without(name, commands):
+                yield '%s | %s | %d: ' % place + 'put the block into `: "${%s:?}" && { … }`' % name
+
+
 def translation():
     """The Chinese guide has only commands and outputs of the English pages."""
     english = {(re.sub(r"^# on .*\n| +# .*", "", commands), output)
@@ -117,4 +125,5 @@ def translation():
 
 if __name__ == "__main__":
     sys.exit("\n".join([*links(), *index(), *cited_pages(), *internals(), *references(sys.argv[1]), *chart(),
-                        *symptoms(sys.argv[1:]), *translation(), *packaged_settings(), *tests_named(), *mismatches()]) or 0)
+                        *symptoms(sys.argv[1:]), *translation(), *packaged_settings(), *tests_named(),
+                        *unset_variables(), *mismatches()]) or 0)

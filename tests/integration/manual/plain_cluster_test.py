@@ -5,7 +5,7 @@
 import sys
 
 from ledger import blocks, check_all_ran
-from reader import copy, enter, installed, serving
+from reader import PASSWORD, copy, enter, installed, serving
 
 
 def backups(reader):
@@ -35,7 +35,7 @@ def lost_password(reader):
     enter(reader.members[0], "etcdctl user add root:forgotten; etcdctl auth enable")
     reader.follow("disaster-recovery.md", "If the cluster has no client certificates")
     for host in reader.members:
-        enter(host, "etcdctl --user root:$ROOT_PASSWORD user list", "root\n", repeat=True)
+        enter(host, "etcdctl --user 'root:%s' user list" % PASSWORD, "root\n", repeat=True)
 
 
 def main(build):

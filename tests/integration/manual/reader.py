@@ -2,7 +2,7 @@
 
 A block's first line may say where it runs: `# on NAME`, `# on NAME and NAME` or `# on each member`. Without one it
 runs on etcd1. If that line goes on with `; repeat until`, the block is tried until it passes. Every command must
-succeed.
+succeed. The reader sets only variables that a block asks for, and types a password only at a prompt.
 A `text` block right after it is its whole standard output, in which `…` stands for any text within a line.
 """
 import concurrent.futures
@@ -17,20 +17,23 @@ from harness.programs import need
 from harness.waiting import wait_for
 
 from ledger import blocks, ran
+from pasting import asks_for_password
 
 MEMBERS = {"etcd1": "192.168.0.11", "etcd2": "192.168.0.12", "etcd3": "192.168.0.13"}
 DEADLINE_S = 180
+PASSWORD = "a pass phrase"
 # Variables and the working directory last from one block to the next, as in an operator's shell.
 SHELL = 'cd; set -ae; . ./.variables; cd "$PWD"; eval "$1"; export -p >~/.variables'
 
 
-def enter(host, commands, output="", repeat=False):
+def enter(host, commands, output="", repeat=False, password=PASSWORD):
     host.write("/root/.block", commands)
+    host.write("/root/.typed", 2 * (password + "\n") if asks_for_password(commands) else "")
     pattern = ".*".join(map(re.escape, output.split("…")))
     last = []
 
     def passes():
-        code, out, _ = last[:] = host.try_sh("bash -c '%s' bash \"$(cat /root/.block)\"" % SHELL)
+        code, out, _ = last[:] = host.try_sh("bash -c '%s' bash \"$(cat /root/.block)\" </root/.typed" % SHELL)
         return code == 0 and (not output or re.fullmatch(pattern, out))
     wait_for(passes, lambda: "%s\n%s:\n%s\nexpected:\n%sexit code %d:\n%s%s" % (
         host.log()[-2000:], host.name, commands, output, *last), DEADLINE_S if repeat else 0)
@@ -57,7 +60,7 @@ def new_host(network, name, address):
     host.may_exit(1)  # the drills make members fail, and each block checks its own outcome
     host.sh("rm -f /etc/resolv.conf; echo nameserver 127.0.0.1 >/etc/resolv.conf; "
             "echo 127.0.0.1 localhost >/etc/hosts")
-    host.write("/root/.variables", "NAME=%s IP=%s ROOT_PASSWORD=first ETCDCTL_COMMAND_TIMEOUT=20s" % (name, address))
+    host.write("/root/.variables", "NAME=%s IP=%s" % (name, address))
     return host
 
 
