@@ -238,6 +238,8 @@ struct rpc_limits client_limits_of(const struct client_config *config)
 static void links_init(struct client *self, struct endpoint *endpoints, const bool *bad)
 {
     for (unsigned i = 0; i < self->conn_count; i++) {
+        self->endpoint_texts[i] = strdup(endpoints[i].text);
+        CHECK(self->endpoint_texts[i]);
         self->conns[i] = conn_alloc();
         endpoint_conn_init(self->conns[i], &self->hub, &self->conn_config, &endpoints[i], bad[i]);
     }
@@ -289,7 +291,8 @@ err client_new(struct io_loop *loop, const struct client_config *config, struct 
     err e = endpoints_parse(config, endpoints, bad);
     if (err_ok(e)) {
         self->conns = calloc(count, sizeof(struct endpoint_conn *));
-        CHECK(self->conns);
+        self->endpoint_texts = calloc(count, sizeof(char *));
+        CHECK(self->conns && self->endpoint_texts);
         self->conn_count = count;
         client_begin(self, loop, config);
         links_init(self, endpoints, bad);
@@ -323,6 +326,9 @@ void client_free(struct client *self)
         conn_free(LIST_ENTRY(node, struct endpoint_conn, hub_node));
     hub_done(&self->hub);
     login_done(&self->login);
+    for (unsigned i = 0; i < self->conn_count; i++)
+        free(self->endpoint_texts[i]);
+    free(self->endpoint_texts);
     free(self->conns);
     free(self->user_agent);
     free(self);
@@ -336,7 +342,7 @@ unsigned client_endpoint_count(const struct client *self)
 const char *client_endpoint(const struct client *self, unsigned index)
 {
     CHECK(index < self->conn_count);
-    return self->conns[index]->endpoint.text;
+    return self->endpoint_texts[index];
 }
 
 const char *client_endpoint_failure(const struct client *self, unsigned index)

@@ -76,10 +76,10 @@ MUST err client_new(struct io_loop *loop, const struct client_config *config,
  * a task of the loop. Not from inside a callback. NULL is legal. */
 void client_free(struct client *self);
 unsigned client_endpoint_count(const struct client *self);
-/* As it was given. */
+/* As it was given. Valid as long as the client. */
 const char *client_endpoint(const struct client *self, unsigned index);
 /* Why the endpoint was last not reachable, in Go's words ("dial tcp 127.0.0.1:1: connect:
- * connection refused"); "" where it was not tried or is connected. */
+ * connection refused"); "" where it was not tried or is connected. Valid until the loop runs. */
 const char *client_endpoint_failure(const struct client *self, unsigned index);
 
 /* One RPC of the schema. */

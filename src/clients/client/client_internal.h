@@ -18,6 +18,7 @@ struct client {
     struct login login;
     struct endpoint_conn_config conn_config;
     struct endpoint_conn **conns; /* the newest of each endpoint; the hub lists all */
+    char **endpoint_texts;        /* they outlive the connections */
     unsigned conn_count;
     unsigned next;         /* whose turn it is among the connected */
     unsigned next_dial;    /* and among those to be connected */

@@ -395,6 +395,22 @@ static void a_watch_does_not_keep_calls_from_a_new_connection(void **state)
     assert_int_equal(s.start_revision, 11);
 }
 
+/* etcdctl takes an endpoint's name before a call, and prints it afterwards. */
+static void an_endpoints_name_outlives_its_connection(void **state)
+{
+    const struct client_watch_request request = request_of(5);
+    (void)client_watch_start(f.stream, &request);
+    run_until(&t.created, 1);
+    unsigned index = (unsigned)(s.conn->server - f.servers);
+    const char *name = client_endpoint(f.client, index);
+    rpc_conn_shutdown(s.conn->rpc);
+    send_event(s.call, 0, 9);
+    run_until(&t.count, 1);
+    rpc_call_finish(s.call, GRPC_UNAVAILABLE, BYTES_LIT("going"));
+    run_until(&s.creates, 2);
+    assert_string_equal(name, client_endpoint(f.client, index));
+}
+
 /* A stopping etcd says GOAWAY, and refuses connections for seconds before it ends the streams. */
 static void refusals_during_a_drain_do_not_delay_the_resumption(void **state)
 {
@@ -486,6 +502,7 @@ int main(void)
         TEST(events_of_nobody_are_dropped),
         TEST(a_paused_stream_tells_nothing),
         TEST(a_watch_does_not_keep_calls_from_a_new_connection),
+        TEST(an_endpoints_name_outlives_its_connection),
         TEST(refusals_during_a_drain_do_not_delay_the_resumption),
         TEST(a_stream_may_be_used_until_its_end_is_told),
         TEST(a_lease_is_renewed_over_a_dead_member),
