@@ -125,6 +125,7 @@ static void take_reply(struct request *request, const struct replica_reply *repl
         }
         send_answer(request, slot);
     }
+    request->owes_answer = self->count > 0;
     if (self->count == 0)
         ring_free(self);
     go_on(request);
@@ -193,6 +194,7 @@ void lease_keep_alive(struct request *request, const ProtobufCMessage *message)
     uint32_t number = self->first + self->count++;
     *slot_of(self, number) =
         (struct slot){.lease_id = id, .revision = front_view(request->front)->mvcc->revision};
+    request->owes_answer = true;
     front_renew_lease(request, id, number, take_reply);
     if (window_is_full(request) || !request_writable(request))
         pause_stream(request);

@@ -2,11 +2,13 @@
 #include "front/front_internal.h"
 
 /* A watch or a lock waiter may stay for ever, so nobody waits for it. Its client goes on at another
- * member. */
+ * member. But a stream may also have been opened for a single renewal, which must not fail. */
 static bool is_endless(const struct request *request)
 {
-    return (request->method && request->method->client_streams) ||
-           (request->credit == CREDIT_RESTS && request->state != REQUEST_AT_CORE);
+    if (request->state == REQUEST_AT_CORE || request->state == REQUEST_WAITING ||
+        (request->state == REQUEST_OPEN && request->owes_answer))
+        return false;
+    return request->credit == CREDIT_RESTS || (request->method && request->method->client_streams);
 }
 
 static bool is_drained(const struct front_conn *conn)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Many renewals on one stream, and renewals at a leader that was paused.
+"""Many renewals on one stream, and renewals at a leader that was paused or a member that stops.
 
     renewals_test.py ETCD FAULT_LIBRARY [CASE...]
 """
@@ -7,7 +7,9 @@ import json
 import os
 import signal
 import sys
+import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import http2 as hb
 from harness.client import Client, b64, error_of, post, wait_leader
@@ -89,6 +91,28 @@ def a_paused_leader_renews_no_revoked_lease():
             assert (ttl_s, status) == (0, b"400"), (ttl_s, status)
 
 
+def renew_in_grpc(member, ids):
+    with Client(member) as client:
+        return [(answer.ID, answer.TTL) for answer in renew_all(client, ids)]
+
+
+def a_stop_answers_renewals_in_flight():
+    with Cluster(ETCD, 3, STEADY_LEADER) as cluster, ThreadPoolExecutor() as pool:
+        leader = wait_leader(cluster.members)
+        follower = next(member for member in cluster.members if member is not leader)
+        post(leader, "lease/grant", {"ID": 1, "TTL": TTL_S})
+        for renew in renew_in_json, renew_in_grpc:
+            leader.signal(signal.SIGSTOP)
+            answers = pool.submit(renew, follower, [1])
+            wait_for(lambda: follower.calls("LeaseKeepAlive"), "the renewal has arrived")
+            follower.signal(signal.SIGTERM)
+            time.sleep(0.3)  # the round trip to a distant leader
+            leader.signal(signal.SIGCONT)
+            assert answers.result() == [(1, TTL_S)]
+            follower.wait_exit(-signal.SIGTERM)
+            follower.start().wait_healthy()
+
+
 if __name__ == "__main__":
-    leave(run_cases([a_paused_leader_renews_no_revoked_lease, answers_keep_their_order, an_error_follows_the_earlier_answers],
-                    only=sys.argv[3:], at_once=3))
+    leave(run_cases([a_paused_leader_renews_no_revoked_lease, answers_keep_their_order, an_error_follows_the_earlier_answers,
+                     a_stop_answers_renewals_in_flight], only=sys.argv[3:], at_once=3))
