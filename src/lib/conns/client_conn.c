@@ -20,12 +20,6 @@ void client_conn_update_want(struct client_conn *self)
         io_socket_want(&self->socket, want);
 }
 
-static void count_bytes(const struct client_conn *self, bool sent, size_t bytes)
-{
-    if (self->set->config.count_bytes)
-        self->set->config.count_bytes(sent, bytes);
-}
-
 static void input_ended(struct client_conn *self, err why, uint64_t now_ms)
 {
     self->read_ended = true;
@@ -39,7 +33,6 @@ static void input_ended(struct client_conn *self, err why, uint64_t now_ms)
 static void take_input(struct client_conn *self, size_t len, uint64_t now_ms)
 {
     struct client_conns *set = self->set;
-    count_bytes(self, false, len);
     self->read_bytes += len;
     rpc_conn_read(self->rpc, bytes_of(set->read_buffer, len), now_ms);
     if (set->read_secret)
@@ -80,7 +73,6 @@ bool client_conn_write(struct client_conn *self)
     size_t wrote = 0;
     err e = io_socket_write(&self->socket, iov, count, &wrote);
     rpc_conn_wrote(self->rpc, wrote);
-    count_bytes(self, true, wrote);
     if (e.code && !err_is(e, ERR_AGAIN)) {
         self->closing = true;
         return false;

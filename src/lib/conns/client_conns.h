@@ -28,7 +28,6 @@ struct client_conns_config {
 
     /* False stops reading. Asked again after each read and write, and by client_conns_resume. */
     bool (*may_read)(struct client_conn *conn);
-    void (*count_bytes)(bool sent, size_t bytes);
     /* Must fail the call with this status and text. Default: rpc_call_finish. */
     void (*fail_call)(struct rpc_call *call, enum grpc_status status, struct bytes text);
     /* Called before and after the handler's events that one read or the deadlines cause. The bytes

@@ -215,7 +215,7 @@ static void send_source(struct request *request, const struct watch_reader *read
     watch_keep_name(keep, &self->name);
     struct rpc_data_source source = {
         .len = self->head_len + bytes, .ops = &source_ops, .ctx = self};
-    call_metrics_message(request->method, true);
+    call_metrics_message(request->method, true, source.len);
     top_note_sent(request, source.len);
     source = store_source_wrap(request->conn, &source);
     rpc_call_send_source(request->call, &source);
@@ -273,7 +273,8 @@ struct watch_parts {
     struct watch_reader ahead; /* measures; its span lies behind the struct */
     uint64_t first, last;      /* seqs of the part being measured */
     size_t bytes;              /* of it; 0: none yet */
-    size_t left;               /* of all events, this part's included */
+    size_t event_bytes;        /* of all events */
+    size_t left;               /* of those, not sent yet */
     size_t limit;
     bool is_one_line; /* at the gateway, unless the client takes fragments */
     struct buf line;  /* its JSON so far */
@@ -290,7 +291,7 @@ struct watch_parts *watch_parts_new(struct request *request, const struct watch_
         (struct watch_head){.revision = delivery->revision, .watch_id = delivery->watch_id};
     self->ahead = delivery->reader;
     keep_span(&self->ahead, self->span);
-    self->left = delivery->bytes;
+    self->left = self->event_bytes = delivery->bytes;
     self->limit = limit;
     self->is_one_line = !(delivery->flags & WATCH_FRAGMENT) || delivery->bytes < limit;
     buf_init(&self->line, 0);
@@ -381,7 +382,7 @@ static err json_run(struct watch_parts *self, struct request *request, unsigned 
     if (self->left)
         return ERR_NOT_FOUND; /* fewer than were measured */
     TRY(buf_append(&self->line, BYTES_LIT("]}}\n")));
-    call_metrics_message(request->method, true);
+    call_metrics_message(request->method, true, self->event_bytes);
     top_note_sent(request, self->line.len);
     if (request->exchange)
         http_response_body(request->exchange, buf_bytes(&self->line));

@@ -439,6 +439,7 @@ static bool answer_send(struct answer *self, const struct mvcc_view *view)
     }
     answer_pin(self);
     if (self->json) {
+        call_metrics_message(request->method, true, self->len + self->walk_bytes + self->tail.len);
         front_add_job(request, answer_json_run);
         return true;
     }

@@ -25,10 +25,10 @@ static const double took_bounds[] = {0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1
 
 static struct metric range_took[2];
 static struct metric bytes_sent = {.name = "etcd_network_client_grpc_sent_bytes_total",
-                                   .help = "Bytes sent to clients.",
+                                   .help = "Bytes of v3 messages sent to clients.",
                                    .kind = METRIC_COUNTER};
 static struct metric bytes_received = {.name = "etcd_network_client_grpc_received_bytes_total",
-                                       .help = "Bytes received from clients.",
+                                       .help = "Bytes of v3 messages received from clients.",
                                        .kind = METRIC_COUNTER};
 
 static const char *const code_names[CODE_COUNT] = {
@@ -262,14 +262,10 @@ void call_metrics_range(bool succeeded, uint64_t took_ns)
     metric_observe_ns(&range_took[succeeded], took_ns);
 }
 
-void call_metrics_message(const struct method *method, bool sent)
+void call_metrics_message(const struct method *method, bool sent, size_t bytes)
 {
     struct method_metrics *m = method ? method->metrics : NULL;
     if (m)
         metric_add(sent ? &m->sent : &m->received, 1);
-}
-
-void call_metrics_bytes(bool sent, size_t n)
-{
-    metric_add(sent ? &bytes_sent : &bytes_received, (int64_t)n);
+    metric_add(sent ? &bytes_sent : &bytes_received, (int64_t)bytes);
 }

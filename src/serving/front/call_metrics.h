@@ -12,7 +12,8 @@ struct method_metrics *call_metrics_new(const struct method *method);
 void call_metrics_started(const struct method *method);
 /* version: the call's client-api-version; may be empty. */
 void call_metrics_client(const struct method *method, struct bytes version);
-void call_metrics_message(const struct method *method, bool sent);
+/* bytes: of the message as protobuf, also at the gateway. */
+void call_metrics_message(const struct method *method, bool sent, size_t bytes);
 void call_metrics_handled(const struct method *method, unsigned code, uint64_t took_ns);
 /* For a request that succeeded or reached the core. only_reads: a transaction without writes. */
 void call_metrics_request(const struct method *method, bool only_reads, unsigned code,
@@ -21,4 +22,3 @@ void call_metrics_request(const struct method *method, bool only_reads, unsigned
 void call_metrics_range(bool succeeded, uint64_t took_ns);
 /* A stream ends because a message could not be received or sent. */
 void call_metrics_stream_failed(const struct method *method, bool sending);
-void call_metrics_bytes(bool sent, size_t n);

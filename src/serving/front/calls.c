@@ -130,7 +130,7 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
     struct request *request = rpc_call_data(call);
     if (!request || request->state != REQUEST_OPEN)
         return;
-    call_metrics_message(request->method, false);
+    call_metrics_message(request->method, false, raw.len);
     request->message_bytes = raw.len;
     refusal_note_message(request, raw);
     if (request->method->client_streams) {

@@ -202,7 +202,6 @@ err front_new(const struct front_config *config, struct front **ret_front)
         .handler = calls_handler,
         .closed = conn_closed,
         .may_read = admission_may_read,
-        .count_bytes = call_metrics_bytes,
         .fail_call = fail_call,
         .before_events = enter_guard,
         .after_events = leave_guard,

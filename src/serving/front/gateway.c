@@ -25,15 +25,23 @@ static struct bytes canonical_path(struct bytes path, struct arena *arena)
                                   (const char *)rest.data));
 }
 
+static void count_message(const struct request *request, const ProtobufCMessage *message)
+{
+    call_metrics_message(request->method, false, wire_encoded_size(message));
+}
+
 /* NULL if the text is bad; the request has failed then. */
 static ProtobufCMessage *take_message(struct request *request, struct bytes *body)
 {
     ProtobufCMessage *message;
     const char *reason;
+    bool was_held = body->data == request->held.data; /* and so has been counted */
     if (wire_json_take(request->method->input, body, &request->arena, &message, &reason).code) {
         request_refuse_message(request, GRPC_INVALID_ARGUMENT, bytes_str(reason));
         return NULL;
     }
+    if (!was_held)
+        count_message(request, message);
     if (request->trace.call)
         call_trace_message(request, message);
     return message;
@@ -189,6 +197,7 @@ static void socket_next(struct http_exchange *exchange, struct bytes text)
         request_forget_message(request);
         request->on_half_closed(request);
     } else {
+        count_message(request, message);
         dispatch_message(request, message, text, NULL); /* only the first is ever held */
     }
 }

@@ -199,9 +199,11 @@ static void exchange_answer(struct request *self, const struct bytes *parts, uns
 void request_answer(struct request *self, const struct bytes *parts, unsigned part_count)
 {
     count_end(self, GRPC_OK);
+    size_t bytes = parts_bytes(parts, part_count);
+    if (self->call || self->exchange)
+        call_metrics_message(self->method, true, bytes);
     if (self->call) {
-        call_metrics_message(self->method, true);
-        self->tab.counts[TOP_SENT_BYTES] += parts_bytes(parts, part_count);
+        self->tab.counts[TOP_SENT_BYTES] += bytes;
         rpc_call_answer(self->call, parts, part_count);
     } else if (self->exchange) {
         exchange_answer(self, parts, part_count);
@@ -216,7 +218,7 @@ void request_answer_source(struct request *self, const struct rpc_data_source *s
         source->ops->release(source->ctx);
         return;
     }
-    call_metrics_message(self->method, true);
+    call_metrics_message(self->method, true, source->len);
     top_note_sent(self, source->len);
     const struct rpc_data_source wrapped = store_source_wrap(self->conn, source);
     rpc_call_answer_source(self->call, &wrapped);
@@ -230,8 +232,9 @@ void request_answer_message(struct request *self, const ProtobufCMessage *messag
 
 void request_send(struct request *self, const struct bytes *parts, unsigned part_count)
 {
-    call_metrics_message(self->method, true);
-    top_note_sent(self, parts_bytes(parts, part_count));
+    size_t bytes = parts_bytes(parts, part_count);
+    call_metrics_message(self->method, true, bytes);
+    top_note_sent(self, bytes);
     if (self->call)
         rpc_call_send(self->call, parts, part_count);
     else if (self->exchange)
