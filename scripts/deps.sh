@@ -32,7 +32,7 @@ case $system in
     [ "$system" = "debian 13" ] || build=$(echo "$build" | grep -v llhttp)
     essential="libcmocka-dev python3 python3-etcd3 python3-grpcio python3-cryptography
         openssl nghttp2-client curl git rpm iproute2 procps"
-    full="python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make
+    full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make
         chromium chromium-driver python3-selenium etcd-client etcd-server"
     lint="libcmocka-dev python3-pip mypy shellcheck jq"
     [ "$system" = "debian 13" ] || lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"

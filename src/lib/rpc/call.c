@@ -238,11 +238,8 @@ void rpc_call_send(struct rpc_call *self, const struct bytes *parts, unsigned pa
 
 static void put_source(struct rpc_call *self, const struct rpc_data_source *source)
 {
-    uint8_t prefix[GRPC_PREFIX_BYTES];
-    grpc_prefix_put(prefix, (uint32_t)source->len);
-    struct bytes part = bytes_of(prefix, sizeof(prefix));
     start_response(self);
-    h2_stream_put(&self->stream, &part, 1);
+    h2_stream_put_message(&self->stream, NULL, 0, source->len);
     h2_stream_put_source(&self->stream, source);
 }
 

@@ -387,7 +387,7 @@ void http_response_body(struct http_exchange *self, struct bytes piece)
     if (self->no_body)
         return;
     if (self->version == 2)
-        h2_stream_put(&self->stream, &piece, 1);
+        h2_stream_put(&self->stream, piece);
     else if (self->upgrade)
         self->upgrade->write(self, piece, self->length_put == self->length);
     else

@@ -2,6 +2,10 @@
 
 #include "base/check.h"
 
+#include <sys/param.h>
+
+#define TURN_BYTES 16384
+
 void h2_link_init(struct h2_link *self, struct rpc_pool *pool, struct out *out,
                   const struct h2_link_ops *ops)
 {
@@ -22,7 +26,7 @@ static ssize_t read_callback(nghttp2_session *session, int32_t id, uint8_t *buf,
             (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, id, NGHTTP2_REFUSED_STREAM);
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
-    size_t n = stream->outbox.bytes < length ? stream->outbox.bytes : length;
+    size_t n = MIN(outbox_piece_bytes(&stream->outbox), length);
     if (n > 0 && stream->sent_round == stream->link->round && stream->link->stream_count > 1) {
         list_remove(&stream->turn);
         list_push(&stream->link->next_round, &stream->turn);
@@ -43,6 +47,19 @@ static ssize_t read_callback(nghttp2_session *session, int32_t id, uint8_t *buf,
     return (ssize_t)n;
 }
 
+/* Small messages share a turn. Otherwise a watch would get one event through for each full frame of
+ * a list on the same connection. */
+static void count_turn(struct h2_stream *stream, size_t frame_bytes)
+{
+    const struct outbox *outbox = &stream->outbox;
+    stream->turn_bytes += (uint32_t)frame_bytes;
+    if (outbox->bytes > 0 && !outbox->cut_bytes && stream->turn_bytes < TURN_BYTES)
+        return;
+    stream->turn_bytes = 0;
+    stream->sent_round = stream->link->round;
+    stream->link->round_turns++;
+}
+
 static int send_data_callback(nghttp2_session *session, nghttp2_frame *frame,
                               const uint8_t *framehd, size_t length, nghttp2_data_source *source,
                               void *user_data)
@@ -56,8 +73,7 @@ static int send_data_callback(nghttp2_session *session, nghttp2_frame *frame,
     h2_link_count_unsent(link, held, outbox_held(&stream->outbox));
     link->sent_headers_or_data = true;
     link->data_sent_bytes += length;
-    link->round_frames++;
-    stream->sent_round = link->round;
+    count_turn(stream, length);
     stream->progress_ms = pool_now_ms(link->pool);
     if (stream->blocked && stream->outbox.bytes <= out_call_unsent_bytes_max(link->out) / 2) {
         stream->blocked = false;
@@ -140,7 +156,7 @@ static bool begin_round(struct h2_link *self)
 {
     bool has_waiting = !list_empty(&self->next_round);
     self->round++;
-    self->round_frames = 0;
+    self->round_turns = 0;
     for (struct list *node; (node = list_pop(&self->next_round));)
         (void)nghttp2_session_resume_data(self->session,
                                           LIST_ENTRY(node, struct h2_stream, turn)->id);
@@ -184,13 +200,13 @@ void h2_link_pump(struct h2_link *self)
 
 /* ---- streams ---------------------------------------------------------------------------- */
 
-/* A new stream joins a round only during its first frames. Older versions of nghttp2 prefer new
+/* A new stream joins a round only during its first turns. Older versions of nghttp2 prefer new
  * streams, so short calls that fill the link would otherwise starve watches and keep-alives. */
-#define ROUND_OPEN_FRAMES 64
+#define ROUND_OPEN_TURNS 64
 
 void h2_stream_init(struct h2_stream *self, struct h2_link *link, int32_t id)
 {
-    uint32_t sent_round = link->round_frames < ROUND_OPEN_FRAMES ? link->round - 1 : link->round;
+    uint32_t sent_round = link->round_turns < ROUND_OPEN_TURNS ? link->round - 1 : link->round;
     *self = (struct h2_stream){.link = link, .id = id, .sent_round = sent_round};
     link->stream_count++;
     list_init(&self->turn);
@@ -230,25 +246,19 @@ void h2_stream_resume(struct h2_stream *self)
     (void)nghttp2_session_resume_data(self->link->session, self->id);
 }
 
-void h2_stream_put(struct h2_stream *self, const struct bytes *parts, unsigned part_count)
+void h2_stream_put(struct h2_stream *self, struct bytes piece)
 {
-    size_t before = self->outbox.bytes;
-    outbox_put(&self->outbox, self->link->pool, parts, part_count);
-    h2_link_count_unsent(self->link, before, self->outbox.bytes);
+    outbox_put(&self->outbox, self->link->pool, piece);
+    h2_link_count_unsent(self->link, 0, piece.len);
     h2_stream_resume(self);
 }
 
 void h2_stream_put_message(struct h2_stream *self, const struct bytes *parts, unsigned part_count,
                            size_t len)
 {
-    uint8_t *at = outbox_reserve(&self->outbox, self->link->pool, GRPC_PREFIX_BYTES + len);
-    grpc_prefix_put(at, (uint32_t)len);
-    at += GRPC_PREFIX_BYTES;
-    for (unsigned i = 0; i < part_count; at += parts[i].len, i++) {
-        if (parts[i].len)
-            memcpy(at, parts[i].data, parts[i].len);
-    }
-    h2_link_count_unsent(self->link, 0, GRPC_PREFIX_BYTES + len);
+    size_t before = self->outbox.bytes;
+    outbox_put_message(&self->outbox, self->link->pool, parts, part_count, len);
+    h2_link_count_unsent(self->link, before, self->outbox.bytes);
     h2_stream_resume(self);
 }
 

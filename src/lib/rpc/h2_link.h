@@ -6,9 +6,12 @@
  * DATA frames use NO_COPY, so nghttp2 never copies a body. It is told to pause when a slice is
  * full.
  *
- * Streams take turns: each sends one DATA frame in a *round*. Newer versions of nghttp2 would send
- * the oldest stream to its end first, so a small answer would wait behind a large one. Their own
- * remedy, RFC 9218's priorities, serves only servers.
+ * As in etcd, a DATA frame never holds bytes of two messages, and only the frame size or a window
+ * splits a message. gRPC does not promise that, but some clients parse each frame by itself.
+ *
+ * Streams take turns: each sends about one full frame's bytes in a *round*. Newer versions of
+ * nghttp2 would send the oldest stream to its end first, so a small answer would wait behind a
+ * large one. Their own remedy, RFC 9218's priorities, serves only servers.
  *
  * Thread: the connection's.  Owns: the session. */
 #pragma once
@@ -44,7 +47,7 @@ struct h2_link {
     struct list streams;    /* all, h2_stream.node */
     struct list work;       /* those with something to tell, h2_stream.work */
     struct list next_round; /* those that wait for their next turn, h2_stream.turn */
-    uint32_t round, round_frames, stream_count;
+    uint32_t round, round_turns, stream_count;
     size_t unsent_bytes; /* held in outboxes */
     struct h2_window window;
     uint32_t announce_streams; /* put into the first SETTINGS; UINT32_MAX: not */
@@ -62,7 +65,8 @@ struct h2_stream {
     struct list turn;
     struct h2_link *link;
     int32_t id;
-    uint32_t sent_round; /* of its last DATA frame */
+    uint32_t sent_round; /* of its last finished turn */
+    uint32_t turn_bytes; /* framed since then */
     struct outbox outbox;
     struct inbox inbox;
     size_t unfinished_bytes, arriving_bytes; /* counted in link->window */
@@ -111,9 +115,9 @@ static inline void h2_stream_work(struct h2_stream *self)
 nghttp2_data_provider h2_stream_provider(struct h2_stream *self);
 /* After putting something into the outbox, or finishing. */
 void h2_stream_resume(struct h2_stream *self);
-void h2_stream_put(struct h2_stream *self, const struct bytes *parts, unsigned part_count);
+void h2_stream_put(struct h2_stream *self, struct bytes piece);
 void h2_stream_put_source(struct h2_stream *self, const struct rpc_data_source *source);
-/* prefix + message */
+/* As outbox_put_message. */
 void h2_stream_put_message(struct h2_stream *self, const struct bytes *parts, unsigned part_count,
                            size_t len);
 /* Drops what no frame holds yet and sends RST_STREAM. */

@@ -1,6 +1,7 @@
 #include "rpc/outbox.h"
 
 #include "base/check.h"
+#include "rpc/grpc.h"
 
 #define SHARED_BYTES_MAX 8192
 
@@ -57,7 +58,7 @@ static size_t block_bytes(const struct outbox_item *last, size_t len)
     return room > bytes ? room : bytes;
 }
 
-uint8_t *outbox_reserve(struct outbox *self, struct rpc_pool *pool, size_t len)
+static uint8_t *reserve(struct outbox *self, struct rpc_pool *pool, size_t len)
 {
     struct outbox_item *last = self->last;
     if (last && last->cap >= last->len + len) {
@@ -82,12 +83,21 @@ static void parts_copy(uint8_t *to, const struct bytes *parts, unsigned part_cou
     }
 }
 
-void outbox_put(struct outbox *self, struct rpc_pool *pool, const struct bytes *parts,
-                unsigned part_count)
+void outbox_put_message(struct outbox *self, struct rpc_pool *pool, const struct bytes *parts,
+                        unsigned part_count, size_t len)
 {
-    size_t len = parts_len(parts, part_count);
-    if (len > 0)
-        parts_copy(outbox_reserve(self, pool, len), parts, part_count);
+    uint8_t *at = reserve(self, pool, GRPC_PREFIX_BYTES + parts_len(parts, part_count));
+    grpc_prefix_put(at, (uint32_t)len);
+    parts_copy(at + GRPC_PREFIX_BYTES, parts, part_count);
+}
+
+void outbox_put(struct outbox *self, struct rpc_pool *pool, struct bytes piece)
+{
+    CHECK(piece.len > 0);
+    struct outbox_item *item = pool_alloc(pool, sizeof(*item) + piece.len);
+    *item = (struct outbox_item){.len = piece.len};
+    memcpy(item->data, piece.data, piece.len);
+    item_push(self, item);
 }
 
 void outbox_put_source(struct outbox *self, struct rpc_pool *pool,
@@ -170,9 +180,21 @@ static void literal_frame(const struct outbox_item *item, struct out *out, size_
     }
 }
 
+size_t outbox_piece_bytes(const struct outbox *self)
+{
+    const struct outbox_item *item = self->first;
+    if (self->cut_bytes || !item)
+        return self->cut_bytes;
+    if (!item->cap)
+        return item->len;
+    return GRPC_PREFIX_BYTES + (size_t)grpc_prefix_length(item->data + item->taken);
+}
+
 void outbox_frame(struct outbox *self, struct out *out, size_t n)
 {
-    CHECK(n <= self->bytes);
+    size_t piece_bytes = outbox_piece_bytes(self);
+    CHECK(n <= piece_bytes && piece_bytes <= self->bytes);
+    self->cut_bytes = piece_bytes - n;
     self->bytes -= n;
     while (n > 0) {
         struct outbox_item *item = self->first;

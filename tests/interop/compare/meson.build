@@ -26,6 +26,7 @@ process_tests += [
     files('../../integration/members/compare_test.py')], {'fronts': 0}],
   ['compare-peer-port', 'ordinary', [files('peer_port_test.py'), etcd_exe], {'fronts': 1}],
   ['compare-watch', 'ordinary', [files('watch_test.py'), etcd_exe], {'fronts': 2}],
+  ['compare-frames', 'ordinary', [files('frames_test.py'), etcd_exe, etcdutl_exe], {'fronts': 2}],
   ['compare-websocket', 'ordinary', [files('websocket_test.py'), etcd_exe, etcdutl_exe], {'fronts': 2}],
   ['compare-open-body', 'ordinary', [files('open_body_test.py'), etcd_exe, etcdutl_exe], {'fronts': 2}],
   ['compare-kv', 'essential', [files('kv_test.py'), etcd_exe, '--calls', '3000']],
