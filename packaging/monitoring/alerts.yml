@@ -268,6 +268,13 @@ groups:
         annotations:
           summary: "The newest backup on {{ $labels.instance }} is too old."
 
+      - alert: EtcdRestorePointsLost
+        expr: coracle_backup_lost_restore_points > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Backups of {{ or $labels.instance $labels.job }} are gone before the end of their retention."
+
       # The followers of one archive share a job, whose name begins with "coracle-archive".
       - alert: EtcdArchiveBehind
         expr: min by (job) (coracle_archive_age_seconds) > 60

@@ -24,6 +24,8 @@ SECTIONS = [
 ]
 # Labels that are formatted at run time, by the first prefix that matches. etcd's are in tests/facts/metrics.tsv.
 LABELS = {
+    "coracle_backup_lost_": "kind",
+    "coracle_backup_oldest_": "kind",
     "coracle_build_info": "version",
     "coracle_peer_build_info": "To,version",
     "coracle_peer_": "To",

@@ -119,6 +119,7 @@ backup_exe = executable('etcd-backup', files(
   'backup/moment.c',
   'backup/nightly_copies.c',
   'backup/nightly_folder.c',
+  'backup/reach.c',
   'backup/reading.c',
   'backup/settings.c',
   'backup/settings_file.c',
@@ -126,6 +127,7 @@ backup_exe = executable('etcd-backup', files(
   'backup/snapshot_maker.c',
   'backup/space.c',
   'backup/step.c',
+  'backup/stock.c',
   'backup/textfile.c',
 ), dependencies: backup_deps, c_args: '-DSETTINGS_DIR="@0@"'.format(settings_dir),
   include_directories: include_directories('.'), install: true)

@@ -9,9 +9,12 @@
 #include "base/number.h"
 #include "objects/objects.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
+#include <time.h>
 #include <unistd.h>
 
 #define SHORT_STEP_S 20
@@ -65,6 +68,14 @@ static bool nightly_init(struct nightly *self, struct ctl *ctl)
 
 /* Each returns a number that is negative if it has failed. */
 
+static int64_t step_recall(const void *ctx)
+{
+    const struct nightly *self = ctx;
+    reach_load(&self->findings->snapshots, self->metrics);
+    reach_load(&self->findings->copies, self->metrics);
+    return 0;
+}
+
 static int64_t step_save(const void *ctx)
 {
     const struct nightly *self = ctx;
@@ -84,31 +95,115 @@ static int64_t step_copy_only(const void *ctx)
     return nightly_fetch(ctx, &(struct nightly_snapshot){0}, nightly_copy) ? 0 : -1;
 }
 
+static void print_reach(const struct reach *reach, const char *kind)
+{
+    struct tm moment;
+    char text[sizeof "YYYY-MM-DDTHH:MM:SSZ"];
+    if (reach->oldest_s && gmtime_r(&(time_t){reach->oldest_s}, &moment) &&
+        strftime(text, sizeof text, "%FT%TZ", &moment))
+        printf("oldest %s: %s\n", kind, text);
+    if (reach->lost_count)
+        printf("lost: the %s of %" PRId64 " of the last %zu days that had one\n", kind,
+               reach->lost_count, reach->day_count);
+}
+
 static int64_t step_check(const void *ctx)
 {
     const struct nightly *self = ctx;
     bool is_good = nightly_check(self);
-    return (!self->copy_to || nightly_check_copy(self)) && is_good ? 0 : -1;
+    is_good = (!self->copy_to || nightly_check_copy(self)) && is_good;
+    nightly_measure(self);
+    print_reach(&self->findings->snapshots, "snapshot");
+    print_reach(&self->findings->copies, "copy");
+    return is_good ? 0 : -1;
 }
 
 static int64_t step_tidy(const void *ctx)
 {
     const struct nightly *self = ctx;
     unlink(self->unfinished);
+    nightly_measure(self);
     return nightly_saved_at(self);
+}
+
+static int64_t step_measure_copies(const void *ctx)
+{
+    nightly_measure_copies(ctx);
+    return 0;
 }
 
 /* ── Metrics ── */
 
+static struct textfile_gauge oldest_gauge(const struct reach *reach, const char *labels)
+{
+    return (struct textfile_gauge){
+        "coracle_backup_oldest_restore_point_timestamp_seconds",
+        reach->oldest_s,
+        "When the oldest snapshot or copy was saved; 0 if there is none.",
+        labels,
+        NULL,
+        !reach->is_measured};
+}
+
+static struct textfile_gauge lost_gauge(const struct reach *reach, const char *labels,
+                                        struct arena *arena)
+{
+    return (struct textfile_gauge){
+        "coracle_backup_lost_restore_points",
+        reach->lost_count,
+        "Days whose snapshot or copy is gone although BACKUP_KEEP would keep it.",
+        labels,
+        reach->day_count ? reach_comment(reach, arena) : NULL,
+        !reach->is_measured};
+}
+
 static bool write_metrics(const struct nightly *self, bool has_failed, int64_t saved_at_s)
 {
+    static const char of_snapshots[] = "{kind=\"snapshot\"}", of_copies[] = "{kind=\"copy\"}";
+    const struct nightly_findings *found = self->findings;
+    struct arena *arena = &self->ctl->arena;
     const struct textfile_gauge gauges[] = {
         {"coracle_backup_last_run_failed", has_failed, "Whether the last backup failed."},
         {"coracle_backup_last_success_timestamp_seconds", saved_at_s,
          "When the newest snapshot was saved; 0 if there is none."},
         {"coracle_backup_max_age_seconds", self->max_age_s, "The setting BACKUP_MAX_AGE."},
+        oldest_gauge(&found->snapshots, of_snapshots),
+        oldest_gauge(&found->copies, of_copies),
+        lost_gauge(&found->snapshots, of_snapshots, arena),
+        lost_gauge(&found->copies, of_copies, arena),
     };
-    return textfile_write(self->metrics, gauges, COUNT(gauges), &self->ctl->arena);
+    return textfile_write(self->metrics, gauges, COUNT(gauges), arena);
+}
+
+/* ── The command ── */
+
+static bool back_up(const struct nightly *self)
+{
+    int64_t result = step_run(self, step_save, self->timeout_s);
+    bool has_failed = result < 0;
+    if (has_failed)
+        backup_say(0, "the backup failed; the %ssnapshots in %s are kept",
+                   self->findings->has_removed_snapshots ? "remaining " : "", self->dir);
+    int64_t saved_at_s = step_run(self, step_tidy, SHORT_STEP_S);
+    if (self->metrics && self->copy_to)
+        (void)step_run(self, step_measure_copies, SHORT_STEP_S);
+    if (self->metrics && !write_metrics(self, has_failed, saved_at_s < 0 ? 0 : saved_at_s))
+        has_failed = true;
+    if (result == STEP_LACKS_SPACE && self->copy_to)
+        (void)step_run(self, step_copy_only, self->timeout_s);
+    return !has_failed;
+}
+
+static void begin_findings(struct nightly *self)
+{
+    struct arena *arena = &self->ctl->arena;
+    self->findings = step_share(sizeof *self->findings);
+    reach_init(&self->findings->snapshots, "snapshot",
+               arena_printf(arena, "%s/%s", self->dir, self->host), arena);
+    reach_init(&self->findings->copies, "copy",
+               arena_printf(arena, "%s/%s", self->copy_to ? self->copy_to : "", self->host), arena);
+    if (self->metrics)
+        (void)step_run(self, step_recall, SHORT_STEP_S);
 }
 
 int backup_run_nightly(struct ctl *ctl, const void *options, struct strings args)
@@ -118,16 +213,10 @@ int backup_run_nightly(struct ctl *ctl, const void *options, struct strings args
         return backup_say(BACKUP_EXIT_WRONG_SETTING, BACKUP_USAGE);
     if (!nightly_init(&self, ctl))
         return BACKUP_EXIT_WRONG_SETTING;
-    if (((const struct nightly_options *)options)->check)
-        return step_run(&self, step_check, self.timeout_s) < 0 ? BACKUP_EXIT_FAILED : 0;
-    int64_t result = step_run(&self, step_save, self.timeout_s);
-    bool has_failed = result < 0;
-    if (has_failed)
-        backup_say(0, "the backup failed; the snapshots in %s are kept", self.dir);
-    int64_t saved_at_s = step_run(&self, step_tidy, SHORT_STEP_S);
-    if (self.metrics && !write_metrics(&self, has_failed, saved_at_s < 0 ? 0 : saved_at_s))
-        has_failed = true;
-    if (result == STEP_LACKS_SPACE && self.copy_to)
-        (void)step_run(&self, step_copy_only, self.timeout_s);
-    return has_failed ? BACKUP_EXIT_FAILED : 0;
+    begin_findings(&self);
+    bool is_good = ((const struct nightly_options *)options)->check
+                       ? step_run(&self, step_check, self.timeout_s) >= 0
+                       : back_up(&self);
+    munmap(self.findings, sizeof *self.findings);
+    return is_good ? 0 : BACKUP_EXIT_FAILED;
 }

@@ -1,7 +1,7 @@
 /* The nightly backup: a verified snapshot in a folder, and perhaps a copy of it elsewhere. */
 #pragma once
 
-#include "backup/space.h"
+#include "backup/reach.h"
 #include "tool/command.h"
 
 /* A file or an object that is dated further ahead comes from a wrong clock. */
@@ -10,7 +10,11 @@
  * restore, and that one must not displace the last good one. */
 #define NIGHTLY_YOUNG_S INT64_C(86400)
 
-#define NIGHTLY_INTACT_MIN 2 /* snapshots or copies that stay if disk space is short */
+/* What the steps find out. It lies in memory that they share with their parent. */
+struct nightly_findings {
+    struct reach snapshots, copies;
+    bool has_removed_snapshots; /* for disk space */
+};
 
 struct nightly {
     struct ctl *ctl;
@@ -19,6 +23,7 @@ struct nightly {
     const char *unfinished;        /* the path of this run's snapshot until it is verified */
     uint64_t keep;                 /* 0: all */
     int64_t timeout_s, max_age_s;
+    struct nightly_findings *findings;
 };
 
 struct nightly_snapshot {
@@ -41,12 +46,16 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved);
 bool nightly_check(const struct nightly *self);
 /* When the newest snapshot was saved; 0 if there is none. */
 int64_t nightly_saved_at(const struct nightly *self);
+void nightly_measure(const struct nightly *self);
 
 /* nightly_copies.c */
 /* A snapshot without a path is streamed from ctl's member. Only its digest can be verified then, so
  * it displaces no older copy. */
 bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved);
+/* Also measures the copies. */
 bool nightly_check_copy(const struct nightly *self);
+/* Silent if the copies cannot be listed: they then stay unmeasured. */
+void nightly_measure_copies(const struct nightly *self);
 
 struct nightly_options {
     bool check;

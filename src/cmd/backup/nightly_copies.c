@@ -19,7 +19,6 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <time.h>
 
 #define DIGITS_4 "[0-9][0-9][0-9][0-9]"
@@ -29,7 +28,9 @@
 #define UNTIL_REVISION (sizeof "etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-" - 1)
 #define KEEP_SUFFIX    ".keep"
 
-#define BYTES_PER_TAG_BYTE 1024 /* encryption adds less than that */
+#define BYTES_PER_TAG_BYTE  1024 /* encryption adds less than that */
+#define MEASURE_PATIENCE_MS 3000 /* the metrics of a failed night must not wait for a dead bucket \
+                                  */
 
 struct copy {
     const char *name; /* without the host */
@@ -58,6 +59,15 @@ static const char *object_name(const struct copies *self, const char *name)
 static const char *full_name(const struct copies *self, const char *name)
 {
     return arena_printf(self->arena, "%s/%s/%s", objects_place(self->objects), self->host, name);
+}
+
+static const char *name_of_now(struct arena *arena, int64_t revision)
+{
+    struct tm now;
+    char moment[sizeof "YYYYMMDDTHHMMSSZ"];
+    CHECK(gmtime_r(&(time_t){time(NULL)}, &now) &&
+          strftime(moment, sizeof moment, "%Y%m%dT%H%M%SZ", &now));
+    return arena_printf(arena, "etcd-snapshot-%s-revision-%" PRId64 ".db", moment, revision);
 }
 
 static int64_t made_at(const struct objects_entry *entry)
@@ -90,6 +100,7 @@ static err add_copy(void *ctx, const struct objects_entry *entry)
 
 static err copies_load(struct copies *self)
 {
+    self->last = NULL;
     TRY(objects_open(self->objects));
     return objects_list(self->objects, self->host, "", add_copy, self);
 }
@@ -212,64 +223,59 @@ static bool upload_from_member(const struct copies *self, const char *name, stru
     return verify_copy(self, name);
 }
 
-static bool is_dispensable(const struct copy *copy)
+static bool is_young(const struct copy *copy)
 {
-    return !copy->is_kept && copy->made_s <= time(NULL) - NIGHTLY_YOUNG_S;
+    return copy->made_s > time(NULL) - NIGHTLY_YOUNG_S;
 }
 
-/* What its removal from a folder would free. */
-static uint64_t spare_bytes(const struct copies *self, const struct copy *copy)
+static bool is_intact_at(const void *copies, const char *path)
 {
-    struct stat status;
-    if (!is_dispensable(copy) || lstat(full_name(self, copy->name), &status) != 0)
-        return 0;
-    return status.st_nlink == 1 ? (uint64_t)status.st_blocks * S_BLKSIZE : 0;
+    return verify_copy(copies, basename(path));
 }
 
-/* As in the folder: removes as few of the oldest as it must, and none unless that frees enough. */
-static void make_space(struct copies *self, const struct space *space, uint64_t bytes,
-                       uint64_t keep)
+static struct stock stock_of(const struct copies *self, uint64_t keep)
 {
-    uint64_t lack_bytes = space_lack(space, bytes), older_bytes = 0;
-    if (!lack_bytes)
-        return;
-    struct copy **link = &self->last;
-    for (unsigned needed = keep > NIGHTLY_INTACT_MIN ? NIGHTLY_INTACT_MIN : 1; *link && needed;
-         link = &(*link)->earlier)
-        needed -= verify_copy(self, (*link)->name);
-    for (const struct copy *copy = *link; copy; copy = copy->earlier)
-        older_bytes += spare_bytes(self, copy);
-    if (older_bytes < lack_bytes)
-        return;
-    backup_say(0, "warning: %s is short of disk space, so fewer copies than BACKUP_KEEP may stay",
-               space->folder);
-    while (*link) {
-        struct copy *copy = *link;
-        uint64_t own_bytes = spare_bytes(self, copy);
-        older_bytes -= own_bytes;
-        if (own_bytes && older_bytes < lack_bytes &&
-            err_ok(objects_delete(self->objects, object_name(self, copy->name)))) {
-            backup_say(0, "removed %s: the new copy needs its disk space",
-                       full_name(self, copy->name));
-            *link = copy->earlier;
-        } else {
-            link = &copy->earlier;
+    struct stock stock = {
+        .arena = self->arena,
+        .noun = "copy",
+        .plural = "copies",
+        .folder = arena_printf(self->arena, "%s/%s", objects_place(self->objects), self->host),
+        .host = self->host,
+        .keep = keep,
+        .today = stock_day_of(name_of_now(self->arena, 0)),
+        .is_intact = is_intact_at,
+        .ctx = self};
+    size_t count = 0;
+    for (const struct copy *copy = self->last; copy; copy = copy->earlier)
+        count++;
+    stock.items = ARENA_ARRAY(self->arena, struct stock_item, count);
+    int32_t counted_day = 0;
+    for (const struct copy *copy = self->last; copy; copy = copy->earlier) {
+        int32_t day = stock_day_of(copy->name);
+        enum stock_role role = STOCK_PROTECTED;
+        if (!copy->is_kept) {
+            role = day == counted_day ? STOCK_SUPERSEDED : STOCK_DAILY;
+            counted_day = day;
         }
+        stock.items[stock.count++] = (struct stock_item){full_name(self, copy->name), role, day,
+                                                         copy->made_s, is_young(copy)};
     }
-    space_await(space, bytes);
+    return stock;
 }
 
 static bool upload_file(struct copies *self, const char *name, const char *path,
-                        const struct space *space, uint64_t keep)
+                        const struct space *space, const struct stock *stock)
 {
     const char *reason;
     AUTO(snapshot_file_close) struct snapshot_file file;
     if (!err_ok(snapshot_file_glance(&file, path, self->arena, &reason)))
         return backup_say(false, "cannot read %s: %s", path, reason);
-    if (space->folder && keep)
-        make_space(self, space,
-                   file.map_bytes + file.map_bytes / BYTES_PER_TAG_BYTE + SPACE_METADATA_BYTES,
-                   keep);
+    uint64_t bytes = file.map_bytes + file.map_bytes / BYTES_PER_TAG_BYTE + SPACE_METADATA_BYTES;
+    if (space->folder && stock->keep && stock_make_space(stock, space, bytes)) {
+        space_await(space, bytes);
+        if (!err_ok(copies_load(self)))
+            return backup_say(false, "%s", objects_failure(self->objects));
+    }
     return space_admits(space, file.map_bytes) &&
            upload(self, name, bytes_of(file.map, file.map_bytes));
 }
@@ -311,7 +317,7 @@ static err remove_oldest(const struct copies *self, const char *new_name, uint64
             last_kept = copy->name;
             continue;
         }
-        if (!is_dispensable(copy))
+        if (is_young(copy))
             continue;
         TRY(objects_delete(self->objects, object_name(self, copy->name)));
         backup_say(0, "removed %s: %s", full_name(self, copy->name),
@@ -358,15 +364,6 @@ static err check_encryption(struct copies *self)
     return objects_lacks_keys(self->objects) || err_is(result, ERR_UNREACHABLE) ? result : OK;
 }
 
-static const char *name_of_now(struct arena *arena, int64_t revision)
-{
-    struct tm now;
-    char moment[sizeof "YYYYMMDDTHHMMSSZ"];
-    CHECK(gmtime_r(&(time_t){time(NULL)}, &now) &&
-          strftime(moment, sizeof moment, "%Y%m%dT%H%M%SZ", &now));
-    return arena_printf(arena, "etcd-snapshot-%s-revision-%" PRId64 ".db", moment, revision);
-}
-
 static void on_terminate(int number)
 {
     must_stop = true;
@@ -388,9 +385,13 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
     const struct space space = objects_place_is_url(self->copy_to)
                                    ? (struct space){0}
                                    : space_of(self->copy_to, saved->size.used_bytes);
-    if (saved->path ? !upload_file(&copies, name, saved->path, &space, self->keep)
+    const struct stock stock = stock_of(&copies, self->keep);
+    reach_remember(&self->findings->copies, &stock);
+    if (saved->path ? !upload_file(&copies, name, saved->path, &space, &stock)
                     : !upload_from_member(&copies, name, self->ctl, &space))
         return false;
+    if (space.folder)
+        stock_remove_marks(&stock);
     printf("Snapshot copied to %s\n", full_name(&copies, name));
     if (saved->path && !err_ok(remove_oldest(&copies, name, self->keep)))
         return backup_say(false, "%s", objects_failure(objects));
@@ -399,12 +400,28 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
 
 /* ── Checking ── */
 
+static err load_and_measure(struct copies *self, const struct nightly *nightly)
+{
+    TRY(copies_load(self));
+    const struct stock stock = stock_of(self, nightly->keep);
+    reach_measure(&nightly->findings->copies, &stock);
+    return OK;
+}
+
+void nightly_measure_copies(const struct nightly *self)
+{
+    AUTO(objects_freep)
+    struct objects *objects =
+        objects_new(self->copy_to, &(struct objects_settings){.patience_ms = MEASURE_PATIENCE_MS});
+    (void)load_and_measure(&(struct copies){&self->ctl->arena, objects, self->host}, self).code;
+}
+
 bool nightly_check_copy(const struct nightly *self)
 {
     AUTO(objects_freep)
     struct objects *objects = objects_new(self->copy_to, &(struct objects_settings){0});
     struct copies copies = {&self->ctl->arena, objects, self->host};
-    if (!err_ok(copies_load(&copies)))
+    if (!err_ok(load_and_measure(&copies, self)))
         return backup_say(false, "%s", objects_failure(objects));
     const struct copy *newest = copies.last;
     if (!newest) {

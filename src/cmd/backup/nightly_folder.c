@@ -23,7 +23,6 @@
 struct file {
     const char *path;
     int64_t modified_s;
-    uint64_t bytes; /* that its removal would free */
 };
 
 struct files {
@@ -54,9 +53,7 @@ static struct files find_files(const struct nightly *self, const char *before, c
         const char *path = arena_printf(arena, "%s/%s", self->dir, name);
         struct stat status;
         if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
-            found.items[found.count++] =
-                (struct file){path, status.st_mtime,
-                              status.st_nlink == 1 ? (uint64_t)status.st_blocks * S_BLKSIZE : 0};
+            found.items[found.count++] = (struct file){path, status.st_mtime};
     }
     return found;
 }
@@ -125,55 +122,82 @@ static bool is_young(const struct nightly *self, const struct file *file)
            strcmp(file->path, path_of_day(self, now - 2 * NIGHTLY_YOUNG_S)) >= 0;
 }
 
-/* ── Disk space ── */
+/* ── The stock ── */
 
-/* The snapshots that may make room for a new one, the least valuable last. Those that this backup
- * would remove anyway need one newer intact snapshot, and the others need two. */
-static struct files find_dispensable(const struct nightly *self)
+static bool is_intact(const void *nightly, const char *path)
 {
-    struct files all = find_snapshots(self), superseded = find_superseded(self);
-    struct files found = {
-        ARENA_ARRAY(&self->ctl->arena, struct file, all.count + superseded.count)};
-    const char *today = path_of_day(self, time(NULL)), *intact = NULL;
-    uint64_t kept = 1, intact_count = 0;
-    int64_t revision;
-    for (size_t i = 0; i < all.count; i++) {
-        const struct file *file = &all.items[i];
-        bool is_due = strcmp(file->path, today) != 0 && ++kept > self->keep;
-        if (intact_count >= (is_due ? 1 : NIGHTLY_INTACT_MIN)) {
-            if (self->keep && !is_young(self, file) && file->bytes)
-                found.items[found.count++] = *file;
-        } else if (strcmp(file->path, today) <= 0 &&
-                   !read_revision(self, file->path, true, &revision)) {
-            intact = intact ? intact : file->path;
-            intact_count++;
-        }
-    }
-    for (size_t i = 0; intact && i < superseded.count; i++) {
-        const struct file *file = &superseded.items[i];
-        if (!is_young(self, file) &&
-            strncmp(file->path, intact, strlen(intact) - strlen(".db")) <= 0)
-            found.items[found.count++] = *file;
-    }
-    return found;
+    return !read_revision(nightly, path, true, &(int64_t){0});
 }
 
-/* Removes as few snapshots as it must, and none unless that frees enough. */
+/* No later than the day in its name, because copying gives a file a new time. */
+static int64_t made_at(const struct file *file)
+{
+    struct tm day_end = {.tm_hour = 23, .tm_min = 59, .tm_sec = 59, .tm_isdst = -1};
+    if (!strptime(basename(file->path), "etcd-snapshot-%Y%m%d", &day_end))
+        return file->modified_s;
+    int64_t named_s = mktime(&day_end);
+    return named_s < file->modified_s ? named_s : file->modified_s;
+}
+
+static int newest_first(const void *left, const void *right)
+{
+    const struct stock_item *a = left, *b = right;
+    if (a->day != b->day)
+        return a->day > b->day ? -1 : 1;
+    if (a->role != b->role)
+        return a->role < b->role ? -1 : 1;
+    return (a->made_s < b->made_s) - (a->made_s > b->made_s);
+}
+
+static struct stock stock_of(const struct nightly *self)
+{
+    const struct files by_role[] = {
+        [STOCK_DAILY] = find_snapshots(self),
+        [STOCK_SUPERSEDED] = find_superseded(self),
+        [STOCK_PROTECTED] =
+            find_files(self, "etcd-snapshot-" DAY "-", ".revision-+([0-9])*(.again).db"),
+    };
+    struct stock stock = {.arena = &self->ctl->arena,
+                          .noun = "snapshot",
+                          .plural = "snapshots",
+                          .folder = self->dir,
+                          .host = self->host,
+                          .keep = self->keep,
+                          .today = stock_day_of(path_of_day(self, time(NULL))),
+                          .is_intact = is_intact,
+                          .ctx = self};
+    size_t count = 0;
+    for (enum stock_role role = 0; role < COUNT(by_role); role++)
+        count += by_role[role].count;
+    stock.items = ARENA_ARRAY(stock.arena, struct stock_item, count);
+    for (enum stock_role role = 0; role < COUNT(by_role); role++) {
+        for (size_t i = 0; i < by_role[role].count; i++) {
+            const struct file *file = &by_role[role].items[i];
+            stock.items[stock.count++] = (struct stock_item){
+                file->path, role, stock_day_of(file->path), made_at(file), is_young(self, file)};
+        }
+    }
+    if (count)
+        qsort(stock.items, count, sizeof *stock.items, newest_first);
+    return stock;
+}
+
+void nightly_measure(const struct nightly *self)
+{
+    const struct stock stock = stock_of(self);
+    reach_measure(&self->findings->snapshots, &stock);
+}
+
+/* ── Disk space ── */
+
 static void make_space(const struct nightly *self, const struct space *space, uint64_t bytes)
 {
-    struct files files = find_dispensable(self);
-    uint64_t lack_bytes = space_lack(space, bytes), freed_bytes = 0;
-    size_t first = files.count;
-    while (first > 0 && freed_bytes < lack_bytes)
-        freed_bytes += files.items[--first].bytes;
-    if (freed_bytes < lack_bytes)
-        return;
-    backup_say(0,
-               "warning: %s is short of disk space, so fewer snapshots than BACKUP_KEEP may stay",
-               self->dir);
-    for (size_t i = files.count; i-- > first;)
-        remove_file(files.items[i].path, "the new snapshot needs its disk space");
-    space_await(space, bytes);
+    const struct stock stock = stock_of(self);
+    reach_remember(&self->findings->snapshots, &stock);
+    if (stock_make_space(&stock, space, bytes)) {
+        self->findings->has_removed_snapshots = true;
+        space_await(space, bytes);
+    }
 }
 
 struct download {
@@ -397,6 +421,8 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
         result = offline_sync_dir(self->dir);
     if (!err_ok(result))
         return backup_say(false, "cannot save %s: %s", path, err_text(result));
+    const struct stock stock = stock_of(self);
+    stock_remove_marks(&stock);
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
     saved->path = path;

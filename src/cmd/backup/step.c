@@ -62,11 +62,16 @@ static void run_child(const void *ctx, int64_t (*step)(const void *ctx), int64_t
     _exit(0);
 }
 
+void *step_share(size_t bytes)
+{
+    void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(memory != MAP_FAILED);
+    return memory;
+}
+
 int64_t step_run(const void *ctx, int64_t (*step)(const void *ctx), int64_t limit_s)
 {
-    int64_t *shared =
-        mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(shared != MAP_FAILED);
+    int64_t *shared = step_share(sizeof *shared);
     *shared = -1;
     signal(SIGCHLD, SIG_DFL);
     static const int awaited[] = {SIGCHLD, SIGHUP, SIGINT, SIGTERM};

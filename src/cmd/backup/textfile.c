@@ -16,6 +16,22 @@ const char *textfile_default_path(const char *name, struct arena *arena)
     return arena_printf(arena, NODE_EXPORTER_DIR "/%s", name);
 }
 
+static void print_gauges(FILE *file, const struct textfile_gauge *gauges, size_t count)
+{
+    const char *described = "";
+    for (const struct textfile_gauge *gauge = gauges; gauge < gauges + count; gauge++) {
+        if (gauge->comment)
+            fprintf(file, "%s\n", gauge->comment);
+        if (gauge->is_unknown)
+            continue;
+        if (strcmp(gauge->name, described) != 0)
+            fprintf(file, "# HELP %s %s\n# TYPE %s gauge\n", gauge->name, gauge->help, gauge->name);
+        described = gauge->name;
+        fprintf(file, "%s%s %" PRId64 "\n", gauge->name, gauge->labels ? gauge->labels : "",
+                gauge->value);
+    }
+}
+
 bool textfile_write(const char *path, const struct textfile_gauge *gauges, size_t count,
                     struct arena *arena)
 {
@@ -25,9 +41,7 @@ bool textfile_write(const char *path, const struct textfile_gauge *gauges, size_
         mkdir(arena_copy_str(arena, bytes_of(scratch, (size_t)(slash - scratch))), 0777);
     FILE *file = fopen(scratch, "we");
     if (file) {
-        for (const struct textfile_gauge *gauge = gauges; gauge < gauges + count; gauge++)
-            fprintf(file, "# HELP %s %s\n# TYPE %s gauge\n%s %" PRId64 "\n", gauge->name,
-                    gauge->help, gauge->name, gauge->name, gauge->value);
+        print_gauges(file, gauges, count);
         if (fclose(file) == 0 && rename(scratch, path) == 0)
             return true;
     }

@@ -7,6 +7,9 @@ struct textfile_gauge {
     const char *name;
     int64_t value;
     const char *help;
+    const char *labels;  /* with their braces; may be NULL. Gauges of one name are neighbours. */
+    const char *comment; /* a line that begins with "#"; may be NULL */
+    bool is_unknown;     /* no value is written */
 };
 
 /* That file in the node exporter's folder; NULL if the folder cannot be written. */

@@ -79,7 +79,7 @@ static struct backup_disk disk_of(const char *folder, uint64_t old_bytes)
     return (struct backup_disk){facts.st_dev, disk.free_bytes + old_bytes};
 }
 
-/* On a tight disk, etcd-backup deletes all snapshots but the newest one or two. */
+/* On a tight disk, etcd-backup deletes up to two snapshots, but not the newest one or two. */
 static void look_at_snapshots(struct host_backups *self, const struct environment_line *variables,
                               struct arena *arena)
 {
@@ -88,7 +88,7 @@ static void look_at_snapshots(struct host_backups *self, const struct environmen
         .code;
     uint64_t kept_bytes = keep ? MIN(bytes, (keep > 2 ? 2 : 1) * self->largest_bytes) : bytes;
     if (has_recent_snapshot(self))
-        self->nightly = disk_of(self->folder, bytes - kept_bytes);
+        self->nightly = disk_of(self->folder, MIN(bytes - kept_bytes, 2 * self->largest_bytes));
 }
 
 static void look_at_archive(struct host_backups *self, const struct environment_line *variables,

@@ -192,6 +192,12 @@ def members_die(cluster, prometheus):
         second.kill()
     first.start()
     second.start().wait_healthy(120)
+    with prometheus.fires("EtcdRestorePointsLost"):
+        old = Path(cluster.dir, "backups/etcd-snapshot-20200101-%s.db" % os.uname().nodename)
+        old.touch()
+        backup(second)
+        old.unlink()
+        backup(second)
     with prometheus.fires("EtcdBackupMissing"):
         Path(cluster.dir, "metrics").write_text("")
     backup(second)

@@ -1,0 +1,188 @@
+#include "backup/stock.h"
+
+#include "backup/settings.h"
+#include "offline/files.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define INTACT_MIN 2
+
+struct candidate {
+    struct stock_item *item;
+    uint64_t bytes;   /* that its removal would free */
+    const char *mark; /* if its removal counts against the allowance */
+};
+
+struct candidates {
+    struct candidate *items; /* the newest first */
+    size_t count;
+};
+
+int32_t stock_day_of(const char *path)
+{
+    return (int32_t)strtol(basename(path) + strlen("etcd-snapshot-"), NULL, 10);
+}
+
+/* ── Marks ── */
+
+static const char *mark_path(const struct stock *self, unsigned number)
+{
+    return arena_printf(self->arena, "%s/.etcd-%s-%s.removed-%u", self->folder, self->noun,
+                        self->host, number);
+}
+
+static unsigned allowance_of(const struct stock *self)
+{
+    unsigned count = 0;
+    for (unsigned number = 1; number <= STOCK_LOSS_MAX; number++)
+        count += access(mark_path(self, number), F_OK) != 0;
+    return count;
+}
+
+static const char *create_mark(const struct stock *self)
+{
+    for (unsigned number = 1; number <= STOCK_LOSS_MAX; number++) {
+        const char *path = mark_path(self, number);
+        int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        if (file >= 0) {
+            close(file);
+            return path;
+        }
+    }
+    return NULL;
+}
+
+/* All or none. A removal that is not on record could be repeated each night. */
+static bool mark_all(const struct stock *self, struct candidates chosen)
+{
+    size_t count = 0;
+    while (count < chosen.count && (chosen.items[count].mark = create_mark(self)))
+        count++;
+    if (count == chosen.count && (!count || err_ok(offline_sync_dir(self->folder))))
+        return true;
+    while (count > 0)
+        unlink(chosen.items[--count].mark);
+    return backup_say(false, "no old %s is removed, because that cannot be recorded in %s",
+                      self->noun, self->folder);
+}
+
+void stock_remove_marks(const struct stock *self)
+{
+    for (unsigned number = 1; number <= STOCK_LOSS_MAX; number++)
+        unlink(mark_path(self, number));
+}
+
+/* ── Choosing ── */
+
+static void add_candidate(struct candidates *list, struct stock_item *item)
+{
+    struct stat status;
+    if (!item->is_young && lstat(item->path, &status) == 0 && status.st_nlink == 1 &&
+        status.st_blocks)
+        list->items[list->count++] =
+            (struct candidate){item, (uint64_t)status.st_blocks * S_BLKSIZE};
+}
+
+/* The expired ones are beyond the retention even if this backup fails, so they are no loss. Without
+ * that exception, a lower BACKUP_KEEP could not cure a full disk. */
+static void find_candidates(const struct stock *self, struct candidates *expired,
+                            struct candidates *retained)
+{
+    uint64_t days = 0, days_with_today = 1, intact_count = 0;
+    for (struct stock_item *item = self->items; item < self->items + self->count; item++) {
+        if (item->role == STOCK_SUPERSEDED && intact_count)
+            add_candidate(expired, item);
+        if (item->role != STOCK_DAILY)
+            continue;
+        days++;
+        days_with_today += item->day != self->today;
+        if (intact_count < (days_with_today > self->keep ? 1 : INTACT_MIN))
+            intact_count += item->day <= self->today && self->is_intact(self->ctx, item->path);
+        else if (self->keep)
+            add_candidate(days > self->keep ? expired : retained, item);
+    }
+}
+
+/* The oldest one, or else the oldest two, that free enough. They need not be the very oldest: the
+ * small snapshots of a store's first days would then stop the rotation for good. */
+static bool choose(struct candidates all, unsigned allowance, uint64_t lack_bytes,
+                   struct candidates *chosen)
+{
+    for (size_t newer = all.count; allowance && newer-- > 0;) {
+        const struct candidate *first = &all.items[newer];
+        for (size_t older = all.count; allowance > 1 && --older > newer;) {
+            if (first->bytes + all.items[older].bytes < lack_bytes)
+                continue;
+            chosen->items[chosen->count++] = *first;
+            chosen->items[chosen->count++] = all.items[older];
+            return true;
+        }
+        if (first->bytes >= lack_bytes) {
+            chosen->items[chosen->count++] = *first;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Shortens the list to the oldest that free enough. Returns how many bytes still lack. */
+static uint64_t take_oldest(struct candidates *list, uint64_t lack_bytes)
+{
+    size_t first = list->count;
+    uint64_t freed_bytes = 0;
+    while (first > 0 && freed_bytes < lack_bytes)
+        freed_bytes += list->items[--first].bytes;
+    *list = (struct candidates){list->items + first, list->count - first};
+    return freed_bytes < lack_bytes ? lack_bytes - freed_bytes : 0;
+}
+
+/* ── Removing ── */
+
+static size_t remove_all(const struct stock *self, struct candidates list)
+{
+    size_t count = 0;
+    for (size_t i = list.count; i-- > 0;) {
+        struct stock_item *item = list.items[i].item;
+        if (unlink(item->path) == 0 || errno == ENOENT) {
+            backup_say(0, "removed %s: the new %s needs its disk space", item->path, self->noun);
+            count++;
+            continue;
+        }
+        backup_say(0, "cannot remove %s: %s", item->path, strerror(errno));
+        if (list.items[i].mark)
+            unlink(list.items[i].mark);
+    }
+    return count;
+}
+
+bool stock_make_space(const struct stock *self, const struct space *space, uint64_t bytes)
+{
+    if (!self->count || !space_lack(space, bytes))
+        return false;
+    struct candidates expired = {ARENA_ARRAY(self->arena, struct candidate, self->count)};
+    struct candidates retained = {ARENA_ARRAY(self->arena, struct candidate, self->count)};
+    struct candidates chosen = {ARENA_ARRAY(self->arena, struct candidate, STOCK_LOSS_MAX)};
+    find_candidates(self, &expired, &retained);
+    unsigned allowance = allowance_of(self);
+    uint64_t lack_bytes = take_oldest(&expired, space_lack(space, bytes));
+    if (lack_bytes && !choose(retained, allowance, lack_bytes, &chosen)) {
+        if (retained.count > allowance)
+            backup_say(
+                0,
+                "no old %s is removed, because a lack of disk space may cost only %d between "
+                "two successful backups; to give up more, lower BACKUP_KEEP",
+                self->noun, STOCK_LOSS_MAX);
+        return false;
+    }
+    if (!mark_all(self, chosen))
+        return false;
+    if (chosen.count)
+        backup_say(0, "warning: %s is short of disk space, so fewer %s than BACKUP_KEEP may stay",
+                   space->folder, self->plural);
+    size_t count = remove_all(self, expired);
+    return count + remove_all(self, chosen) > 0;
+}

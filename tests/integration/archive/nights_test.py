@@ -1,0 +1,199 @@
+"""Many nights of snapshots and copies on a tight disk: what stays, and what monitoring sees.
+
+    nights_test.py ETCD ETCD_BACKUP CLOCK_SHIFT [CASE...]
+
+The case sixty_nights runs only if it is named. It prints a comparison with 0.4.0 and 0.5.0.
+"""
+import contextlib
+import os
+import random
+import re
+import shutil
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from harness import foreign
+from harness.client import Client
+from harness.clock import DAY_S
+from harness.cluster import Cluster
+from harness.disks import hide_mounts
+from harness.programs import run
+from harness.verdict import leave, run_cases, skip
+
+ETCD, BACKUP, CLOCK_SHIFT = map(os.path.abspath, sys.argv[1:4])
+KIB, MIB = 1 << 10, 1 << 20
+RESERVE = 129 * MIB  # a member's, with the space for a file's metadata
+OLDEST, LOST = "oldest_restore_point_timestamp_seconds", "lost_restore_points"
+
+
+class Site:
+    """The snapshots or the copies share a disk with a member."""
+
+    def __init__(self, member, work, kind, program):
+        self.kind, self.program = kind, program
+        self.disk, self.metrics = work / "disk", work / "metrics"
+        self.now = int(time.time()) // DAY_S * DAY_S - 100 * DAY_S + 3600
+        self.settings = {"BACKUP_MEMBER_DIR": self.disk, "BACKUP_DIR": self.disk, "BACKUP_METRICS": self.metrics,
+                         "ETCDCTL_ENDPOINTS": member.client, "ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s",
+                         "TZ": "UTC", "LD_PRELOAD": CLOCK_SHIFT}
+        if kind == "copy":
+            self.settings |= {"BACKUP_DIR": work / "local", "BACKUP_COPY_TO": self.disk}
+
+    def files(self):
+        return sorted(self.disk.rglob("*.db"))
+
+    def resize(self, size):
+        run("mount", "-o", "remount,size=%d" % max(size, shutil.disk_usage(self.disk).used), self.disk)
+
+    def lack(self, snapshots):
+        """The next backup lacks the space of so many snapshots."""
+        self.resize(shutil.disk_usage(self.disk).used + RESERVE + (1 - snapshots) * self.files()[-1].stat().st_size)
+
+    def run(self, *words, status=0, before=()):
+        settings = self.settings | {"CLOCK_SHIFT_S": self.now - int(time.time())}
+        return run(*before, self.program, "--config=/dev/null", *words, status=status,
+                   environment={name: str(value) for name, value in settings.items()})
+
+    def night(self, **how):
+        self.now += DAY_S
+        earlier = set(self.disk.parent.rglob("*.db"))
+        done = self.run(**how)
+        for path in set(self.disk.parent.rglob("*.db")) - earlier:
+            os.utime(path, (self.now, self.now))
+        return done
+
+    def nights(self, count):
+        for _ in range(count):
+            self.night()
+        return self.files()
+
+    def metric(self, name):
+        return int(re.search(r'coracle_backup_%s\{kind="%s"\} (.*)' % (name, self.kind), self.metrics.read_text())[1])
+
+
+@contextlib.contextmanager
+def open_site(member, kind="snapshot", program=BACKUP):
+    site = Site(member, Path(tempfile.mkdtemp(dir=member.cluster.dir)), kind, program)
+    site.disk.mkdir()
+    if run("mount", "-t", "tmpfs", "-o", "size=300m", "tmpfs", site.disk, status=None).returncode:
+        skip("mounts are not permitted")
+    try:
+        yield site
+    finally:
+        run("umount", "--lazy", site.disk)
+
+
+def both_kinds(case):
+    def run_both(member):
+        for kind in "snapshot", "copy":
+            with open_site(member, kind) as site:
+                case(site)
+    run_both.__name__ = case.__name__
+    return run_both
+
+
+def grow(member, key, size):
+    with Client(member) as client:
+        client.put(b"%d" % key, random.Random(key).randbytes(size))
+
+
+@both_kinds
+def a_tight_night_costs_two_or_none(site):
+    old = site.nights(8)
+    site.lack(2.5)
+    assert "lower BACKUP_KEEP" in site.night(status=1).stderr
+    assert site.files() == old and site.metric(LOST) == 0
+    site.lack(1.5)
+    site.metrics.unlink()  # as in the first night after an upgrade
+    assert site.nights(1)[:-1] == old[2:] and site.metric(LOST) == 2
+    assert "lost: the %s of 2 " % site.kind in site.run("--check").stdout
+    site.lack(3.5)
+    site.settings["BACKUP_KEEP"] = 3
+    assert site.nights(1)[:-2] == old[-1:] and site.metric(LOST) == 0
+
+
+def failed_nights_share_the_allowance(member):
+    """Each night fails after it has made space, and something else takes that space."""
+    small_files = ["sh", "-c", 'trap "" XFSZ; ulimit -f 8; exec "$@"', "sh"]
+    with open_site(member) as site:
+        old = site.nights(7)
+        for lack, gone, kept in (.5, 1, "remaining "), (1.5, 1, ""), (.5, 2, "remaining "), (.5, 2, ""):
+            site.lack(lack)
+            said = site.night(status=1, before=small_files).stderr
+            assert site.files() == old[gone:] and site.metric(LOST) == gone and "the %ssnapshots in" % kept in said, said
+        site.lack(-.5)
+        site.night()
+        site.lack(1.5)
+        assert site.nights(1)[:-2] == old[4:] and sorted(site.disk.iterdir()) == site.files()
+
+
+@both_kinds
+def a_small_disk_rotates(site):
+    """The store was nearly empty in its first three nights."""
+    for path in site.nights(6)[:3]:
+        os.truncate(path, 4 * KIB)
+    site.lack(.5)
+    latest = [site.nights(1)[-1] for _ in range(5)]
+    assert site.files() == latest[-3:] and site.metric(LOST) == 8
+
+
+@both_kinds
+def only_an_early_deletion_is_a_loss(site):
+    for keep, count in (3, 4), (2, 1), (4, 3):
+        site.settings["BACKUP_KEEP"] = keep
+        site.now += 2 * DAY_S  # the host was off
+        for _ in range(count):
+            site.night()
+            assert site.metric(LOST) == 0
+    oldest_s = site.files()[0].stat().st_mtime
+    assert abs(site.metric(OLDEST) - oldest_s) < 3600
+    assert time.strftime("oldest %s: %%FT" % site.kind, time.gmtime(oldest_s)) in site.run("--check").stdout
+    site.files()[2].unlink()
+    for lost in 1, 1, 0:
+        site.night()
+        assert site.metric(LOST) == lost
+    with Cluster(ETCD) as empty:
+        site.settings["ETCDCTL_ENDPOINTS"] = empty.endpoints()
+        assert "went back" in site.night().stderr and site.metric(LOST) == 0
+        site.settings["BACKUP_COPY_TO" if site.kind == "copy" else "BACKUP_DIR"] = site.disk / "elsewhere"
+        site.night()
+        assert site.metric(LOST) == 0
+
+
+def sixty_nights(member):
+    """The store grows until the disk is too small for 14. In some nights, other files take a share of that space."""
+    space, taken = 28 * MIB, {18: .85, 27: .35, 34: 1, 35: 1, 36: 1, 46: .1, 53: .6, 54: .6}
+    programs = {"0.4.0": foreign.program("coracle-6631ab3") + "/etcd-backup",
+                "0.5.0": foreign.program("coracle-9ad6997") + "/etcd-backup", "this": BACKUP}
+    kept, missed = {name: [] for name in programs}, {name: [] for name in programs}
+    with contextlib.ExitStack() as stack:
+        sites = {name: stack.enter_context(open_site(member, program=program)) for name, program in programs.items()}
+        for night in range(1, 61):
+            grow(member, night, 40 * KIB)
+            before = set(sites["this"].files())
+            for name, site in sites.items():
+                site.resize(RESERVE + space * (1 - taken.get(night, 0)))
+                missed[name] += [night] * bool(site.night(status=None).returncode)
+                kept[name].append(len(site.files()))
+            assert len(before - set(sites["this"].files())) <= (0 if night in missed["this"] else 2)
+            assert sites["this"].metric(LOST) == min(night, 14) - kept["this"][-1]
+    for name in programs:
+        print("%s: kept at least %d after night 14, and %d at the end; missed %d nights: %s\n  kept each night: %s" % (
+            name, min(kept[name][14:]), kept[name][-1], len(missed[name]), missed[name], kept[name]))
+    assert set(missed["this"]) <= taken.keys() & missed["0.4.0"]
+
+
+def main():
+    if not hide_mounts():
+        skip("mounts are not permitted")
+    cases = [a_tight_night_costs_two_or_none, failed_nights_share_the_allowance, a_small_disk_rotates,
+             only_an_early_deletion_is_a_loss]
+    with Cluster(ETCD) as cluster:
+        grow(cluster.members[0], 0, 512 * KIB)
+        run_cases(cases + [sixty_nights] * bool(sys.argv[4:]), cluster.members[0], only=sys.argv[4:])
+
+
+if __name__ == "__main__":
+    leave(main())
