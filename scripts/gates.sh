@@ -76,6 +76,11 @@ refuses "includes: groups in a circle" "apart from its group" scripts/gates/incl
 refuses "includes: a program uses another" "another program" scripts/gates/includes.sh tests/gates/upward
 holds "banned calls: the tree" scripts/gates/banned.sh $c_files
 refuses "banned calls: a bad sample" "bad_call.c:8:" scripts/gates/banned.sh tests/gates/bad_call.c
+problems="/usr/bin/python3 -B scripts/docs/problems_page.py"
+holds "problems: the tree" $problems
+refuses "problems: no identifier" "does not end with LOG_PROBLEM" $problems tests/gates/bad_problem.c
+refuses "problems: no remedy" "needs a cause and a remedy" $problems tests/gates/bad_problem.c
+refuses "problems: no runbook" "has no runbook_url" $problems tests/gates/bad_alert.yml
 holds "python types: the tree" scripts/gates/python.sh types
 refuses "python types: a bad sample" no-untyped-def scripts/gates/python.sh types tests/gates/bad_python.py
 scripts/gates/python.sh lint >"$output" 2>&1

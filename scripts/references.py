@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Generates the manual's references of settings, commands, metrics and Coracle's gRPC service.
+"""Generates the manual's references of settings, commands, metrics, problems and Coracle's gRPC service.
 
 Each page begins with a written introduction. Everything below its marker is replaced.
 """
@@ -13,6 +13,7 @@ import client_changes_page
 import commands_page
 import grpc_page
 import metrics_page
+import problems_page
 import settings_page
 from markup import ROOT
 
@@ -30,6 +31,7 @@ def pages(programs: pathlib.Path) -> dict[str, str]:
         "commands-etcd-bench.md": commands_page.flags_only(programs / "etcd-bench"),
         "client-changes.md": client_changes_page.tables(),
         "metrics.md": metrics_page.tables(),
+        "problems.md": problems_page.sections(),
         "grpc-api.md": grpc_page.tables(),
     }
 

@@ -4,7 +4,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: etcd-archive}
 spec:
-  # Two followers on one archive do no harm, so an update starts the new one first.
+  # Two archivers on one archive do no harm, so an update starts the new one first.
   replicas: 1
   selector:
     matchLabels: {app.kubernetes.io/name: coracle-archive}

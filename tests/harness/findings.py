@@ -25,4 +25,4 @@ class Report:
 
 
 def line_of(finding):
-    return "%(subject)s  %(text)s. %(remedy)s" % finding
+    return "%(subject)s  %(text)s. %(remedy)s" % finding + (" [%(problem)s]" % finding if "problem" in finding else "")

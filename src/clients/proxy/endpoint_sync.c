@@ -29,7 +29,7 @@ static void on_list(struct own_call *call, const void *list, struct bytes error)
     if (list)
         take_members(self->proxy, list);
     else
-        LOGW("failed to sync endpoints", LOG_BYTES("error", error));
+        LOGW("failed to sync endpoints", LOG_BYTES("error", error), LOG_PROBLEM("proxy-endpoint"));
     endpoint_sync_start(self, self->proxy);
 }
 

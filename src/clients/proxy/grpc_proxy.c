@@ -207,7 +207,8 @@ static void add_stage(struct grpc_proxy *self, struct io_stage *stage, int order
 static void log_endpoint(const char *endpoint, const char *failure)
 {
     if (failure)
-        LOGW("cannot reach a member", LOG_STR("endpoint", endpoint), LOG_STR("error", failure));
+        LOGW("cannot reach a member", LOG_STR("endpoint", endpoint), LOG_STR("error", failure),
+             LOG_PROBLEM("proxy-endpoint"));
     else
         LOGI("connected to a member", LOG_STR("endpoint", endpoint));
 }

@@ -40,7 +40,8 @@ static void renew(struct registration *self, bool soon);
 
 static void begin_again(struct registration *self, struct bytes error)
 {
-    LOGW("failed to register the proxy; trying again", LOG_BYTES("error", error));
+    LOGW("failed to register the proxy; trying again", LOG_BYTES("error", error),
+         LOG_PROBLEM("proxy-endpoint"));
     grant(self, RETRY_MS);
 }
 

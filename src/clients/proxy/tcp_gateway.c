@@ -172,7 +172,8 @@ static void note_dial(struct tcp_gateway *self, unsigned endpoint, err e, bool p
     struct endpoint_state *state = &self->states[endpoint];
     const char *address = self->config.endpoints[endpoint].address;
     if (err_is(e, ERR_LIMIT)) {
-        LOGW("out of file descriptors", LOG_STR("address", address));
+        LOGW("out of file descriptors", LOG_STR("address", address),
+             LOG_PROBLEM("file-descriptors"));
         return; /* not the endpoint's fault */
     }
     if (err_ok(e) && state->inactive)
@@ -181,7 +182,8 @@ static void note_dial(struct tcp_gateway *self, unsigned endpoint, err e, bool p
         LOGW(probe ? "failed to activate endpoint (stay inactive for another interval)"
                    : "deactivated endpoint",
              LOG_STR("address", address),
-             LOG_NS("interval", (int64_t)self->config.retry_delay_ms * 1000000), LOG_ERR(e));
+             LOG_NS("interval", (int64_t)self->config.retry_delay_ms * 1000000), LOG_ERR(e),
+             LOG_PROBLEM("proxy-endpoint"));
     state->inactive = !err_ok(e);
 }
 

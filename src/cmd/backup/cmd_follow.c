@@ -179,14 +179,15 @@ static int run_threads(struct ctl *ctl, const struct follow_settings *settings)
     int code = follow_drains(&follow, DRAIN_MS) && has_watcher_ended ? CTL_OK : CTL_ERROR;
     follow_end(&follow, &follow.abandoning);
     if (code)
-        LOGE("stopped with changes that are not in the archive");
+        LOGE("stopped with changes that are not in the archive", LOG_PROBLEM("archive-behind"));
     else
         LOGI("stopped", LOG_INT("revision", follow_stored(&follow).position.revision));
     code = lacks_base ? CTL_ERROR : code;
     until_ms += DRAIN_MS + ABANDON_MS;
     if (!has_watcher_ended || !joins(writer, until_ms) || !joins(keeper, until_ms) ||
         !joins(pruner, until_ms) || !joins(merger, until_ms) || !joins(driller, until_ms)) {
-        LOGW("gave up waiting for the target or the cluster");
+        LOGW("shutdown timed out waiting for the storage or the cluster; exiting",
+             LOG_PROBLEM("archive-behind"));
         log_done();
         _exit(code);
     }
@@ -223,7 +224,7 @@ static int run(struct ctl *ctl, const struct follow_options *options,
             "the retention could mean minutes or months, so nothing is deleted unless the "
             "archive already has it in minutes: write it as 180d for six months, or as 6m0s for "
             "six minutes",
-            LOG_STR("keep", options->keep));
+            LOG_STR("keep", options->keep), LOG_PROBLEM("archive-retention"));
     code = run_threads(ctl, &settings);
     log_done();
     http_server_free(server);

@@ -162,14 +162,14 @@ static void verify_present(struct verifying *self)
         report(self,
                arena_printf(reading->arena,
                             "%s went on after %s had begun: if one does not belong here, stop its "
-                            "follower and move its folder away",
+                            "archiver and move its folder away",
                             reading_timeline(reading, rival), reading_timeline(reading, newest)));
     uint64_t last_ms = newest->spans[newest->span_count - 1].last_ms;
     bool is_too_old = self->max_age_ms && archive_now_ms() > last_ms + self->max_age_ms;
     if (!is_too_old && archive_now_ms() <= last_ms + SUSPECT_AGE_MS)
         return;
     const char *text =
-        arena_printf(reading->arena, "the newest timeline ends at %s: is its follower running?",
+        arena_printf(reading->arena, "the newest timeline ends at %s: is its archiver running?",
                      reading_time(reading, last_ms));
     if (is_too_old)
         report(self, arena_printf(reading->arena, "%s If it was retired, give --max-age=0", text));

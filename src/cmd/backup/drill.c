@@ -41,7 +41,7 @@ static const char *find_lack(struct reading *reading, const struct archive_timel
     if (!span)
         return arena_printf(reading->arena,
                             "timeline %" PRIu32 " lacks the cluster's revision %" PRId64
-                            ": is its follower running?",
+                            ": is its archiver running?",
                             timeline->number, reference->probe.revision);
     if (span->kind != ARCHIVE_SPAN_RESTORABLE)
         return reading_hole(reading, timeline, span);

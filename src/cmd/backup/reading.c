@@ -54,7 +54,7 @@ const char *reading_hole(struct reading *self, const struct archive_timeline *ti
                          const struct archive_span *span)
 {
     char folder[ARCHIVE_NAME_BYTES];
-    const char *why = "because they lie in a gap: a compaction came before the follower";
+    const char *why = "because they lie in a gap: a compaction came before the archiver";
     if (span->kind == ARCHIVE_SPAN_NO_BASE)
         why = "because the timeline has no base";
     if (span->kind == ARCHIVE_SPAN_MISSING)

@@ -42,7 +42,8 @@ static err keep_verified(struct proxy_process *process, const struct options *op
         const char *why = srv_record_verify(&members->items[i], tls, &process->arena);
         if (why)
             LOGW("failed to validate discovered endpoint",
-                 LOG_STR("endpoint", members->items[i].url), LOG_STR("error", why));
+                 LOG_STR("endpoint", members->items[i].url), LOG_STR("error", why),
+                 LOG_PROBLEM("discovery"));
         else
             members->items[kept++] = members->items[i];
     }

@@ -54,10 +54,12 @@ static void log_first_lines(const struct config *config, int argc, char **argv)
     log_args(argc, argv);
     for (unsigned i = 0; i < config->notice_count; i++) {
         const struct config_notice *notice = &config->notices[i];
+        bool is_about_fsync = strstr(notice->msg, "--unsafe-no-fsync");
+        const char *problem = PROBLEM_ID(is_about_fsync ? "no-fsync" : "notice");
         if (notice->key)
-            LOGW(notice->msg, LOG_STR(notice->key, notice->value));
+            LOGW(notice->msg, LOG_STR(notice->key, notice->value), LOG_PROBLEM(problem));
         else
-            LOGW(notice->msg);
+            LOGW(notice->msg, LOG_PROBLEM(problem));
     }
     LOGI("starting an etcd server", LOG_STR("etcd-version", ETCD_VERSION),
          LOG_STR("name", config->name), LOG_STR("data-dir", config->data_dir),
@@ -92,7 +94,7 @@ static int refuse(const struct config *config, enum config_outcome outcome, cons
     }
     static const int fds[] = {STDERR_FILENO};
     log_init(&(struct log_config){.level = LOG_INFO, .fds = fds, .fd_count = 1});
-    LOGW("failed to verify flags", LOG_STR("error", reason));
+    LOGW("failed to verify flags", LOG_STR("error", reason), LOG_PROBLEM("start"));
     log_done();
     return 1;
 }
@@ -102,7 +104,8 @@ static int run_member(struct config *config)
 {
     err e = audit_log_start(config->audit_log);
     if (e.code) {
-        LOGF("cannot open the audit log", LOG_STR("path", config->audit_log), LOG_ERR(e));
+        LOGF("cannot open the audit log", LOG_STR("path", config->audit_log), LOG_ERR(e),
+             LOG_PROBLEM("audit-log"));
         return -1;
     }
     int result = member_run(config);

@@ -32,7 +32,7 @@ err proxy_process_idle_guard(struct proxy_process *self, const char *reason)
 {
     if (self->options->strict_guards)
         return PROXY_REFUSE(self, "%s", reason);
-    LOGE(IDLE_GUARD_MESSAGE, LOG_STR("error", reason));
+    LOGE(IDLE_GUARD_MESSAGE, LOG_STR("error", reason), LOG_PROBLEM("security-setting"));
     return OK;
 }
 
@@ -89,7 +89,8 @@ static err members_from_dns(struct proxy_process *self, struct srv_records *ret_
         return PROXY_REFUSE(self, "%s", srv_records_failure(&records, &self->arena));
     while (!options->insecure_discovery && records.count && !records.items[records.count - 1].tls) {
         const char *url = records.items[--records.count].url;
-        LOGW("ignoring discovered insecure endpoint", LOG_STR("endpoint", url));
+        LOGW("ignoring discovered insecure endpoint", LOG_STR("endpoint", url),
+             LOG_PROBLEM("discovery"));
     }
     if (records.count == 0)
         return PROXY_REFUSE(self, "%s has no https records; --insecure-discovery allows the others",

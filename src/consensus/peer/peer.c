@@ -220,10 +220,11 @@ void peers_step(struct peers *self, struct peer *from, const struct raft_message
     if (from->refused_said)
         return;
     from->refused_said = true;
-    peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_REFUSED,
-                                             .peer = from->id,
-                                             .direction = PEER_RECEIVING,
-                                             .detail = "a message of another, or for another"});
+    peers_notice(self,
+                 &(struct peer_notice){.kind = PEER_NOTICE_REFUSED,
+                                       .peer = from->id,
+                                       .direction = PEER_RECEIVING,
+                                       .detail = "the message has the wrong sender or recipient"});
 }
 
 void peers_reports_later(struct peers *self)

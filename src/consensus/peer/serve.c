@@ -119,7 +119,7 @@ static void post_end(struct incoming *self)
         return;
     }
     if (!from) {
-        peer_say_refused(peers, self->from, "a message of nobody we know");
+        peer_say_refused(peers, self->from, "the message's sender is not in the member list");
         peer_serve_text(peers, exchange, 404, "error sender not found");
         return;
     }
@@ -186,16 +186,17 @@ static void stream_begin(struct peers *self, struct http_exchange *exchange, str
         /* The sender may be a new member whose addition we have not applied yet. */
         peer_say_refused(self, from,
                          from == self->member_id ? "it says that it is this member"
-                                                 : "a stream for nobody we know");
+                                                 : "the stream's sender is not in the member list");
         peers_learn_remote(self, from, http_exchange_header(exchange, "X-PeerURLs"));
         peer_serve_text(self, exchange, 404, "error sender not found");
         return;
     }
     if (!bytes_equal(http_exchange_header(exchange, "X-Raft-To"), bytes_str(self->id_text))) {
-        peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_ID_MISMATCH,
-                                                 .peer = from,
-                                                 .direction = PEER_SENDING,
-                                                 .detail = "it takes us for another member"});
+        peers_notice(self, &(struct peer_notice){
+                               .kind = PEER_NOTICE_ID_MISMATCH,
+                               .peer = from,
+                               .direction = PEER_SENDING,
+                               .detail = "the peer expects another member ID at this URL"});
         peer_serve_text(self, exchange, 412, "to field mismatch");
         return;
     }

@@ -308,14 +308,17 @@ static bool pieces_write(struct wal_log *self, const struct wal_plan_point *befo
     return true;
 }
 
-static void data_sync(struct wal_log *self)
+/* Returns its duration in nanoseconds. */
+static uint64_t data_sync(struct wal_log *self)
 {
     uint64_t from_ns = log_now_ns(self);
     err e = io_sync_data(self->config.fs, self->held[self->held_count - 1].file);
     if (!err_ok(e) && !BUG(failed_sync_ignored))
         log_fatal_open(self, "fdatasync", e);
-    metric_observe_ns(&fsync_seconds, log_now_ns(self) - from_ns);
+    uint64_t took_ns = log_now_ns(self) - from_ns;
+    metric_observe_ns(&fsync_seconds, took_ns);
     wal_plan_written(&self->plan, true);
+    return took_ns;
 }
 
 /* Puts the batches that could not be written back at the head of the queue. */
@@ -376,7 +379,7 @@ void wal_log_finish(struct wal_log *self)
     CHECK(self->flying);
     uint64_t sync_ns = self->snapshot_flies ? log_now_ns(self) : 0;
     if (self->sync_wanted && !BUG(log_not_synced))
-        data_sync(self);
+        batch_of(self->flying)->sync_ns = data_sync(self);
     CHECK(self->plan.bytes == 0); /* no batch is reported while a part of it is only planned */
     uint64_t now_ns = log_now_ns(self);
     if (self->snapshot_flies) {

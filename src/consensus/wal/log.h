@@ -72,9 +72,10 @@ struct wal_log_batch {
     /* Out: filled when it comes back. */
     uint64_t last_index, last_term; /* of its last entry; 0 where it has none */
     uint64_t duration_ns;           /* from submit to durable */
-    struct wal_place *places;       /* one an entry; lies in the batch */
-    struct wal_name segment;        /* where it lies */
-    uint64_t end_offset;            /* of the segment, behind it; 0: written with the next one */
+    uint64_t sync_ns;         /* of the fdatasync; 0 except in the first batch that it served */
+    struct wal_place *places; /* one an entry; lies in the batch */
+    struct wal_name segment;  /* where it lies */
+    uint64_t end_offset;      /* of the segment, behind it; 0: written with the next one */
     uint64_t submitted_ns;
 };
 

@@ -68,6 +68,8 @@ void chronicle_add(enum chronicle_kind kind, enum log_level level, const char *m
     CHECK(kind < CHRONICLE_KINDS);
     struct chronicle_event event = {.wall_ns = clock_wall_ns(), .kind = kind, .level = level};
     (void)snprintf(event.message, sizeof(event.message), "%s", message);
+    if (field_count && strcmp(fields[field_count - 1].key, LOG_PROBLEM_KEY) == 0)
+        event.problem = fields[--field_count].str;
     uint16_t used = 0;
     for (unsigned i = 0; i < field_count && i < CHRONICLE_DETAILS_MAX; i++) {
         event.details[event.detail_count++] =

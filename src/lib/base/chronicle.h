@@ -44,14 +44,15 @@ struct chronicle_event {
     uint64_t wall_ns;
     enum chronicle_kind kind;
     enum log_level level;
+    const char *problem; /* of LOG_PROBLEM, which every user may read; NULL: none */
     char message[CHRONICLE_MESSAGE_BYTES];
     unsigned detail_count;
     struct chronicle_detail details[CHRONICLE_DETAILS_MAX];
     char values[CHRONICLE_VALUES_BYTES];
 };
 
-/* Keeps an event, and logs nothing. Copies everything except the fields' keys, which must be
- * literals. */
+/* Keeps an event, and logs nothing. Copies everything except the fields' keys and the problem's
+ * identifier, which must be literals. */
 void chronicle_add(enum chronicle_kind kind, enum log_level level, const char *message,
                    const struct log_field *fields, unsigned field_count);
 

@@ -400,9 +400,9 @@ static void write_out(int fd, const uint8_t *data, size_t len)
 static void put_dropped(void)
 {
     struct line line;
-    const struct log_field fields[] = {LOG_UINT("count", self.dropped)};
+    const struct log_field fields[] = {LOG_UINT("count", self.dropped), LOG_PROBLEM("log-output")};
     struct heading heading = {LOG_WARN, NULL, __FILE__, __LINE__, "dropped log lines"};
-    line_make(&line, self.format, &heading, fields, 1);
+    line_make(&line, self.format, &heading, fields, 2);
     if (ring_put(line.text, line.len))
         self.dropped = 0;
 }

@@ -82,3 +82,10 @@ bool log_level_parse(const char *text, enum log_level *ret_level);
 #define LOGW(msg, ...) LOG_AT(LOG_WARN, NULL, msg, ##__VA_ARGS__)
 #define LOGE(msg, ...) LOG_AT(LOG_ERROR, NULL, msg, ##__VA_ARGS__)
 #define LOGF(msg, ...) LOG_AT(LOG_FATAL, NULL, msg, ##__VA_ARGS__) /* the caller exits */
+
+/* Each warning and error ends with the stable identifier of its problem. scripts/docs/problems.ini
+ * has the cause and remedy of each, and a gate checks that. PROBLEM_ID marks an
+ * identifier for that gate if it is written outside LOG_PROBLEM. */
+#define LOG_PROBLEM_KEY "problem"
+#define LOG_PROBLEM(id) LOG_STR(LOG_PROBLEM_KEY, (id))
+#define PROBLEM_ID(id)  (id)

@@ -119,8 +119,8 @@ static struct bytes write_out(struct bytes text)
 
 static void log_losses(void)
 {
-    LOGW("the audit log has lost records", LOG_STR("path", self.path),
-         LOG_UINT("count", self.lost));
+    LOGW("the audit log has lost records", LOG_STR("path", self.path), LOG_UINT("count", self.lost),
+         LOG_PROBLEM("audit-log"));
     self.lost = 0;
 }
 
@@ -144,7 +144,7 @@ static void write_lines(struct bytes lines)
         lines = write_out(lines);
         if (lines.len > 0)
             LOGE("cannot write the audit log", LOG_ERR(err_from_errno(errno)),
-                 LOG_STR("path", self.path));
+                 LOG_STR("path", self.path), LOG_PROBLEM("audit-log"));
     }
     for (size_t i = 0; i < lines.len; i++)
         self.lost += lines.data[i] == '\n';

@@ -49,9 +49,11 @@ static void write_rotated(struct bytes line)
             fall_back_to_stderr(line);
     } else if (e.code) {
         if (self.lost_lines++ == 0)
-            LOGW(cannot_write, LOG_STR("path", self.rotated_path), LOG_ERR(e));
+            LOGW(cannot_write, LOG_STR("path", self.rotated_path), LOG_ERR(e),
+                 LOG_PROBLEM("log-output"));
     } else if (self.lost_lines) {
-        LOGW(dropped, LOG_UINT("count", self.lost_lines), LOG_STR("path", self.rotated_path));
+        LOGW(dropped, LOG_UINT("count", self.lost_lines), LOG_STR("path", self.rotated_path),
+             LOG_PROBLEM("log-output"));
         self.lost_lines = 0;
     }
 }
@@ -159,9 +161,10 @@ err log_outputs_start(const struct log_outputs_config *config, struct arena *are
                                   .fd_count = self.fd_count,
                                   .write_line = write_line});
     if (!self.has_journal && is_among(JOURNAL, config->names, config->count))
-        LOGW("can't find journal; logging to stderr instead");
+        LOGW("can't find journal; logging to stderr instead", LOG_PROBLEM("log-output"));
     if (config->rotation && !self.rotation)
-        LOGW("the log is not rotated, because no output is a regular file");
+        LOGW("the log is not rotated, because no output is a regular file",
+             LOG_PROBLEM("log-output"));
     return OK;
 }
 

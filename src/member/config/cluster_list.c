@@ -206,7 +206,7 @@ static void await_names(const struct url_list *ours, const struct url_list *thei
         const char *url = find_unresolved(ours, theirs) ?: find_unresolved(theirs, ours);
         if (!url)
             return;
-        LOGW("failed to resolve URL Host", LOG_STR("url", url));
+        LOGW("failed to resolve URL Host", LOG_STR("url", url), LOG_PROBLEM("unreachable"));
         (void)poll(NULL, 0, NAME_RETRY_MS);
     }
 }

@@ -60,7 +60,7 @@ static err verify_urls(struct config *self, const char **ret_reason)
             config_notice(
                 self, "an advertised URL has no host", "error",
                 arena_printf(&self->arena,
-                             "%s in --advertise-client-urls leads each client to its own host",
+                             "%s in --advertise-client-urls cannot be used from other hosts",
                              url->text));
     }
     for (size_t i = 0; i < self->listen_client_http_urls.count; i++) {
@@ -240,7 +240,7 @@ static void replace_special_values(struct config *self)
         config_reset(self, CONFIG_self_signed_validity_years);
     if (self->max_request_bytes > CONFIG_REQUEST_BYTES_MAX) {
         self->max_request_bytes = CONFIG_REQUEST_BYTES_MAX;
-        config_notice(self, "a setting is lowered", "error",
+        config_notice(self, "a setting exceeds its maximum; using the maximum", "error",
                       "--max-request-bytes is above 128 MiB, and counts as 128 MiB");
     }
     if (self->snapshot_count > UINT32_MAX)

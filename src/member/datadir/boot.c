@@ -361,10 +361,10 @@ err boot_prepare(struct boot *self, const struct boot_config *config, const char
     opened_store_log_damage(&self->store, boot_store_dir(self, self->store_index));
     if (store->frame.index && store->frame.index < self->log_recovery.snapshot.index)
         LOGW(
-            "the store is older than the write-ahead log's snapshot record; all that it lacks is "
-            "taken from the log",
+            "the store is older than the write-ahead log's snapshot record; replaying the missing "
+            "entries from the log",
             LOG_UINT("store-index", store->frame.index),
-            LOG_UINT("snapshot-index", self->log_recovery.snapshot.index));
+            LOG_UINT("snapshot-index", self->log_recovery.snapshot.index), LOG_PROBLEM("repaired"));
     lineage_settle(self, config);
     return OK;
 }

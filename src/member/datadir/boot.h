@@ -55,6 +55,7 @@ struct boot {
     bool is_new;                /* made by this start */
     bool read_failed;           /* the system has refused a read */
     const char *cause;          /* of a wait, for people */
+    const char *problem;        /* the identifier of a failed start; NULL: none in particular */
     struct membership *initial; /* of --initial-cluster, or of the cluster that is joined */
     struct wal_log *log;
     struct wal_log_recovery log_recovery;

@@ -36,8 +36,8 @@ const char *damage_way_out(const char *file, err e)
     if (!err_is(e, ERR_CORRUPT))
         return "repair the disk and start this member; if it refuses to start, replace it";
     if (suffix && strcmp(suffix, ".row") == 0)
-        return "check the disk; unless a repair follows, restart this member, which makes the file "
-               "anew";
+        return "check the disk; unless a repair follows, restart this member, which rebuilds the "
+               "file";
     return "check the disk; unless a repair follows, replace this member; if it is the only one, "
            "restore a backup";
 }
@@ -49,8 +49,11 @@ void damage_log(const struct revlog_fault *fault)
     bool is_new = damage_is_new(&damages, fault, clock_mono_ms());
     pthread_mutex_unlock(&damages.lock);
     if (is_new)
-        CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR, "bad bytes in the store; this member is not ready",
+        CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR,
+                  "bad bytes in the store: a file is corrupt; this member is not ready until it is "
+                  "repaired",
                   LOG_STR("file", fault->file), LOG_UINT("offset", fault->offset),
                   LOG_UINT("change", fault->seq),
-                  LOG_STR("way-out", damage_way_out(fault->file, ERR_CORRUPT)));
+                  LOG_STR("way-out", damage_way_out(fault->file, ERR_CORRUPT)),
+                  LOG_PROBLEM("damaged"));
 }

@@ -42,7 +42,8 @@ static const char *next_name(const struct config *config, unsigned *counter, str
 static void warn_unresolved(const char *why)
 {
     if (why)
-        LOGW("failed to resolve during SRV discovery", LOG_STR("error", why));
+        LOGW("failed to resolve during SRV discovery", LOG_STR("error", why),
+             LOG_PROBLEM("discovery"));
 }
 
 static err take_records(struct config *config, const struct srv_records *records,
@@ -109,15 +110,17 @@ static err discover_by_srv(struct config *config, struct arena *arena, const cha
 static void log_retrying(const char *reason, uint64_t backoff_ms)
 {
     LOGW("retry connecting to discovery service", LOG_STR("reason", reason),
-         LOG_NS("backoff", (int64_t)backoff_ms * 1000000));
+         LOG_NS("backoff", (int64_t)backoff_ms * 1000000), LOG_PROBLEM("discovery"));
 }
 
 static void log_found(struct bytes key, struct bytes value, bool valid)
 {
-    LOG_AT(valid ? LOG_INFO : LOG_WARN, NULL,
-           valid ? "found peer from discovery service"
-                 : "invalid peer info returned from discovery service",
-           LOG_BYTES("memberKey", key), LOG_BYTES("memberInfo", value));
+    if (valid)
+        LOGI("found peer from discovery service", LOG_BYTES("memberKey", key),
+             LOG_BYTES("memberInfo", value));
+    else
+        LOGW("invalid peer info returned from discovery service", LOG_BYTES("memberKey", key),
+             LOG_BYTES("memberInfo", value), LOG_PROBLEM("discovery"));
 }
 
 static void log_waiting(unsigned size, unsigned found)
@@ -201,8 +204,10 @@ static err discover_by_service(struct config *config, struct arena *arena, const
     *ret_reason = arena_printf(arena, "failed to join discovery cluster (%s)", why);
     if (err_is(e, ERR_LIMIT)) {
         LOGW("failed to bootstrap; discovery token was already used",
-             LOG_STR("discovery-token", config->discovery_token), LOG_STR("error", *ret_reason));
-        LOGW("do not reuse discovery token; generate a new one to bootstrap a cluster");
+             LOG_STR("discovery-token", config->discovery_token), LOG_STR("error", *ret_reason),
+             LOG_PROBLEM("discovery"));
+        LOGW("do not reuse discovery token; generate a new one to bootstrap a cluster",
+             LOG_PROBLEM("discovery"));
     }
     return e;
 }
@@ -232,5 +237,6 @@ err discover_cluster(const struct config *config, struct arena *arena,
 void discover_skip(const struct config *config)
 {
     if (config->discovery_endpoints.count)
-        LOGW("discovery token is ignored since cluster already initialized; valid logs are found");
+        LOGW("discovery token is ignored since cluster already initialized; valid logs are found",
+             LOG_PROBLEM("notice"));
 }

@@ -82,7 +82,7 @@ static err conf_read(const struct bolt_file *file, struct arena *arena,
         e = member_parse_json(value, arena, &member, &promote);
         struct raft_id_set *set = member.learner ? &ret_conf->learners : &ret_conf->voters;
         if (e.code || set->count == RAFT_MEMBERS_MAX) {
-            fault->what = "a member that is none, or too many of them";
+            fault->what = "its member list is invalid or too long";
             return ERR_CORRUPT;
         }
         set->ids[set->count++] = member.id;

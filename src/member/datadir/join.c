@@ -162,7 +162,8 @@ err join_check_version(const struct survey *self, const struct membership *membe
             LOGW(too_low ? "cluster version of remote member is not compatible; too low"
                          : "cluster version of remote member is not compatible; too high",
                  LOG_HEX("remote-member-id", m->id),
-                 LOG_STR("remote-member-cluster-version", answer.result.cluster_version));
+                 LOG_STR("remote-member-cluster-version", answer.result.cluster_version),
+                 LOG_PROBLEM("version"));
             return ERR_MISMATCH;
         }
         fits = true;
@@ -177,7 +178,7 @@ void join_advise(const struct survey *self, err e)
     for (size_t i = 0; i < self->count; i++)
         if (self->answers[i].error.code)
             LOGW("failed to get cluster response", LOG_STR("address", self->answers[i].url),
-                 LOG_ERR(self->answers[i].error));
+                 LOG_ERR(self->answers[i].error), LOG_PROBLEM("join"));
     const char *way_out =
         err_is(e, ERR_EXISTS) ? "check --data-dir and --wal-dir, and that their disks are mounted; "
                                 "if the data is lost, " REMEDY_REPLACE
@@ -189,7 +190,8 @@ void join_advise(const struct survey *self, err e)
             : "set --initial-cluster as etcdctl member add has printed it, and check this member's "
               "version and --max-learners";
     LOGW("this member has no data, and cannot join its cluster",
-         LOG_STR("data-dir", self->config->data_dir), LOG_STR("way-out", way_out));
+         LOG_STR("data-dir", self->config->data_dir), LOG_STR("way-out", way_out),
+         LOG_PROBLEM(err_is(e, ERR_EXISTS) ? "lost-data" : "join"));
 }
 
 err join_refuse_known(const struct survey *self, uint64_t id, const char **ret_reason)
@@ -279,13 +281,13 @@ err join_check(const struct survey *self, struct survey_answer **ret_answer,
     if (is_contradicted)
         return ERR_MISMATCH;
     *ret_reason =
-        "who knows our peer URLs lags behind another member, which does not know them: "
-        "they may be those of a member that was removed";
+        "only a peer with a stale member list knows our peer URLs: this member may have been "
+        "removed; check etcdctl member list";
     if (fits->result.applied_index && !membership_find(self->newest->members, id))
         return ERR_MISMATCH;
     *ret_reason =
-        "cannot fetch cluster info from peer urls: too few members answer to lead with "
-        "this one, and those who do may lag";
+        "cannot fetch cluster info from peer urls: no quorum is reachable (too few members answer "
+        "to lead with this one), so their member lists may be stale; start the other members";
     if (!survey_has_quorum(self, fits->members))
         return ERR_UNREACHABLE;
     *ret_answer = fits;

@@ -236,7 +236,8 @@ void lineage_settle(struct boot *self, const struct boot_config *config)
     struct store_mark mark = {0};
     err e = store_mark_read(config->fs, dir, &mark);
     if (err_is(e, ERR_CORRUPT))
-        LOGW("the store's file origin is damaged, and is written anew", LOG_STR("dir", dir));
+        LOGW("the store's origin file is corrupt; rewriting it", LOG_STR("dir", dir),
+             LOG_PROBLEM("repaired"));
     self->origin = mark.origin.revision ? mark.origin : origin_by_files(self);
     self->start.began_empty =
         self->origin.revision && !origins_differ(self->origin, origin_empty());
@@ -245,6 +246,7 @@ void lineage_settle(struct boot *self, const struct boot_config *config)
     /* A member on a full disk must still start. The next start tries again. */
     e = store_mark_write(config->fs, dir, (struct store_mark){self->log_id, self->origin});
     if (e.code)
-        LOGW("cannot write the store's file origin", LOG_STR("dir", dir), LOG_ERR(e),
-             LOG_STR("way-out", remedy_of(e)));
+        LOGW("cannot write the store's origin file; the next start tries again",
+             LOG_STR("dir", dir), LOG_ERR(e), LOG_STR("way-out", remedy_of(e)),
+             LOG_PROBLEM("disk-error"));
 }

@@ -323,7 +323,9 @@ static err read_list(struct observation *self, const char **ret_reason)
     struct arena *arena = survey->arena;
     if (survey->config->join.count || (self->facts.flags & FACT_DISCOVERS))
         return OK;
-    TRY(discover_cluster(survey->config, arena, &survey->config, ret_reason));
+    err e = discover_cluster(survey->config, arena, &survey->config, ret_reason);
+    self->has_failed_discovery = e.code && observation_is_empty(self);
+    TRY(e);
     TRY(cluster_list_parse(arena, survey->config->initial_cluster, &survey->list, ret_reason));
     if (!observation_is_empty(self))
         return OK;
@@ -347,9 +349,8 @@ static enum start_peers hear_founders(struct observation *self)
     if (!name || !survey->count || BUG(replace_founds))
         return survey->count ? PEERS_NEW : PEERS_NOBODY;
     self->cause.reason = FORMAT(
-        "the data directory is empty, and %s does not say whether the "
-        "cluster has run before; start %s, or found the cluster without "
-        "--auto-repair=all",
+        "the data directory is empty, and %s does not say whether the cluster has run before; "
+        "start %s, or bootstrap the cluster without --auto-repair=all",
         name, name);
     return PEERS_SILENT;
 }

@@ -38,6 +38,7 @@ struct observation {
     struct replacement_mark mark;
     struct import import;
     struct founding founding;
+    bool has_failed_discovery; /* in DNS, and this member needs it */
     struct survey survey;
     struct survey_answer *joins; /* PEERS_ADDED: the answer to begin with */
     uint64_t listed_id;          /* this member's, as the peers list it */

@@ -12,11 +12,11 @@ void opened_store_log_damage(const struct opened_store *self, const char *dir)
     if (!recovery->damaged[0])
         return;
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
-              "the store had damaged files; what they held was made anew where that is possible",
+              "the store had damaged files; rebuilt their contents where possible",
               LOG_STR("dir", dir), LOG_STR("file", recovery->damaged),
               LOG_UINT("row-files-rebuilt", recovery->rows_rebuilt),
               LOG_UINT("checkpoints-passed-over", recovery->checkpoints_refused),
-              LOG_UINT("dead-files-lost", recovery->marks_refused));
+              LOG_UINT("dead-files-lost", recovery->marks_refused), LOG_PROBLEM("repaired"));
 }
 
 static const char *refusal_text(const struct storage_store_config *config, err e,

@@ -3,11 +3,11 @@
 const char *remedy_of(err e)
 {
     if (err_is(e, ERR_ACCESS))
-        return "give the folder and its files to the user that runs this member";
+        return "give the folder and its files to the user that runs this member (chown -R)";
     if (err_is(e, ERR_READ_ONLY))
         return "mount it for writing, or allow the service to write there";
     if (err_is(e, ERR_DISK_FULL))
-        return "make room on that disk; `df -i` shows whether it lacks inodes";
+        return "free space on that disk; `df -i` shows whether it lacks inodes";
     if (err_is(e, ERR_LOCKED))
         return "stop the member or tool that uses it, or give this member directories of its own";
     if (err_is(e, ERR_NOT_FOUND))

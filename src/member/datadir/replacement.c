@@ -30,11 +30,11 @@ const char *replacement_refusal_text(err e)
     if (err_is(e, ERR_UNSUPPORTED))
         return "no member that answers can replace another; replace this one by hand";
     if (err_is(e, ERR_UNHEALTHY))
-        return "the other members are no majority, or have not been connected for five seconds";
+        return "the other members have no quorum, or have not been connected for five seconds";
     if (err_is(e, ERR_NOT_CAPABLE))
         return "a cluster of version 3.3 has no learners; " REMEDY_REPLACE;
     if (err_is(e, ERR_TOO_MANY_LEARNERS))
-        return "there is no place for another learner; raise --max-learners, or remove a learner";
+        return "the cluster is at its limit of learners; raise --max-learners, or remove a learner";
     return err_text(e);
 }
 
@@ -137,7 +137,7 @@ err replacement_quarantine(struct replacement *self, const struct observation *s
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "replacing this member under a new ID",
               LOG_HEX("old-member-id", self->mark.old_id),
               LOG_HEX("new-member-id", self->mark.new_id), LOG_STR("cause", seen->cause.reason),
-              LOG_STR("old-files", evidence));
+              LOG_STR("old-files", evidence), LOG_PROBLEM("replaced"));
     return OK;
 }
 

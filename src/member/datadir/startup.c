@@ -123,7 +123,7 @@ static err rebuild(struct start *self)
     if (!boot->has_store)
         return check(self, io_dir_make(self->fs, dir), "cannot create the store", dir);
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "rebuilding the store from the write-ahead log",
-              LOG_STR("cause", self->seen.cause.reason));
+              LOG_STR("cause", self->seen.cause.reason), LOG_PROBLEM("damaged"));
     boot->evidence = damaged_store_path(boot);
     return check(self, condemned_keep(self->fs, boot->store_parent, boot->store_index),
                  "cannot move", dir);
@@ -165,7 +165,7 @@ static err resync(struct start *self)
     }
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
               "this member has no usable store; it asks the leader for a new one",
-              LOG_STR("cause", self->seen.cause.reason));
+              LOG_STR("cause", self->seen.cause.reason), LOG_PROBLEM("damaged"));
     if (newest)
         boot->initial = membership_versioned(newest->members, newest->members->version);
     boot->origin = boot_known_origin(boot);
@@ -224,6 +224,22 @@ static err act(struct start *self)
     return observation_explain(seen, self->reason);
 }
 
+/* Names a failed start as the doctor does (doctor/preview.c). */
+static const char *problem_of(const struct observation *seen, err e)
+{
+    enum start_peers peers = seen->facts.peers;
+    if (seen->decision.action == START_DISCOVER || seen->has_failed_discovery)
+        return PROBLEM_ID("discovery");
+    if (err_is(e, ERR_ACCESS) || err_is(e, ERR_READ_ONLY))
+        return PROBLEM_ID("owner");
+    if (err_is(e, ERR_DISK_FULL))
+        return PROBLEM_ID("disk-full");
+    if (seen->decision.action != START_REFUSE || !observation_is_empty(seen) ||
+        peers == PEERS_UNASKED)
+        return NULL;
+    return PROBLEM_ID(peers == PEERS_KNOWN ? "lost-data" : "join");
+}
+
 err startup_open(struct boot *self, const struct startup_config *config, const char **ret_reason)
 {
     struct start start = {self, *config, config->boot.fs, config->config->data_dir,
@@ -244,6 +260,7 @@ err startup_open(struct boot *self, const struct startup_config *config, const c
             e = ERR_UNREACHABLE; /* a name server has failed, and etcd does not wait for it */
         if (runs && config->replacement)
             replacement_opened(config->replacement, seen);
+        self->problem = e.code ? problem_of(seen, e) : NULL;
         observation_done(seen);
         if (runs || e.code)
             return e;

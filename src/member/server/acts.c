@@ -41,7 +41,7 @@ static void tell_cancelled(const struct replica_act *act)
          LOG_BYTES("user", bytes_of(reader->user, reader->user_len)),
          LOG_UINT("other-readers", act->reader_count - 1),
          LOG_INT("compact-revision", act->revision), LOG_INT("pinned-bytes", act->freed_bytes),
-         LOG_INT("bytes-in-use", act->in_use_bytes));
+         LOG_INT("bytes-in-use", act->in_use_bytes), LOG_PROBLEM("slow-readers"));
 }
 
 void acts_tell(const struct replica_act *act)
@@ -57,12 +57,14 @@ void acts_tell(const struct replica_act *act)
         return;
     case ACT_STAYS_FULL:
         metric_add(&stays_full, 1);
-        CHRONICLE(CHRONICLE_COMPACTION, LOG_WARN,
-                  "live keys and the kept history fill the quota; no compaction can make room",
-                  LOG_INT("bytes-in-use", act->in_use_bytes),
-                  LOG_STR("way-out",
-                          "find large keys with `etcdctl du` and delete them, raise "
-                          "--quota-backend-bytes, or shorten --auto-compaction-keep"));
+        CHRONICLE(
+            CHRONICLE_COMPACTION, LOG_WARN,
+            "live keys and the kept history fill the quota; compaction cannot free enough space",
+            LOG_INT("bytes-in-use", act->in_use_bytes),
+            LOG_STR("way-out",
+                    "find large keys with `etcdctl du` and delete them, raise "
+                    "--quota-backend-bytes, or shorten --auto-compaction-keep"),
+            LOG_PROBLEM("quota"));
         return;
     case ACT_LIFTED_ALARM:
         metric_add(&lifted, 1);

@@ -18,11 +18,11 @@ err auth_settings_open(struct auth_settings *self, const struct config *config, 
     }
     if (options.unknown.len)
         LOGW("ignoring an unknown option of --auth-token",
-             LOG_STR("option", arena_copy_str(arena, options.unknown)));
+             LOG_STR("option", arena_copy_str(arena, options.unknown)), LOG_PROBLEM("notice"));
     if (store_settings_bcrypt_cost(config) != config->bcrypt_cost)
         LOGW("--bcrypt-cost must be from 4 to 31; using the default",
              LOG_UINT("given-cost", config->bcrypt_cost),
-             LOG_UINT("default-cost", PASSWORD_COST_DEFAULT));
+             LOG_UINT("default-cost", PASSWORD_COST_DEFAULT), LOG_PROBLEM("notice"));
     self->identity =
         (struct identity_config){.token_kind = options.kind,
                                  .jwt = self->jwt,
@@ -49,12 +49,13 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
             "another member has applied more changes of users and roles than this one, so they may "
             "disagree about writes: see docs/deploying/mixed-authentication.md",
             LOG_UINT("auth-revision", view->auth.revision),
-            LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody));
+            LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody),
+            LOG_PROBLEM("users-differ"));
     if (view->auth.disputed_index && !self->said_disputed)
         LOGW(
             "refused an entry that older releases of etcd apply; if this cluster has or had such a "
             "member, their data differ: see docs/deploying/mixed-authentication.md",
-            LOG_UINT("entry-index", view->auth.disputed_index));
+            LOG_UINT("entry-index", view->auth.disputed_index), LOG_PROBLEM("users-differ"));
     self->said_disputed = view->auth.disputed_index != 0;
     self->said_enabled = view->auth.enabled;
     self->said_differs = view->auth_standing.differs;

@@ -126,6 +126,7 @@ static void take_log(struct core *self, uint64_t now_ms)
         }
         struct wal_log_batch *batch = LIST_ENTRY(reply, struct wal_log_batch, reply);
         struct append_extra *extra = batch->owner;
+        event_log_sync(batch->sync_ns);
         replica_log_done(self->config.replica, batch->id, now_ms);
         if (extra && extra->release_index)
             wal_log_release(self->config.log, extra->release_index);

@@ -170,11 +170,11 @@ static void tell(const struct check *check, const struct voice *odd, const struc
              LOG_INT("revision", odd->progress.revision),
              LOG_UINT("applied-index", odd->progress.index),
              LOG_INT("revision-of-others", most->progress.revision),
-             LOG_UINT("applied-index-of-others", most->progress.index));
+             LOG_UINT("applied-index-of-others", most->progress.index), LOG_PROBLEM("corrupt"));
     else
         LOGE(what, LOG_HEX("member-id", odd->member_id), LOG_INT("revision", check->revision),
              LOG_INT("compact-revision", check->compact_revision), LOG_UINT("hash", odd->hash),
-             LOG_UINT("hash-of-others", most->hash));
+             LOG_UINT("hash-of-others", most->hash), LOG_PROBLEM("corrupt"));
 }
 
 /* Whether this answer comes only from members that may hash in another way. */
@@ -711,12 +711,14 @@ err corruption_check_first(struct corruption *self)
                  LOG_UINT("local-member-hash", check->voices[0].hash),
                  LOG_HEX("remote-peer-id", check->voices[i].member_id),
                  LOG_UINT("remote-peer-hash", check->voices[i].hash),
-                 LOG_INT("remote-peer-revision", check->voices[i].progress.revision));
+                 LOG_INT("remote-peer-revision", check->voices[i].progress.revision),
+                 LOG_PROBLEM("corrupt"));
     if (comparable - same > same - 1) {
         LOGE("this member's data differ from those of most others",
              LOG_STR("way-out",
                      "keep a copy of its directories, because the others may be the ones that have "
-                     "lost data; then " REMEDY_REPLACE));
+                     "lost data; then " REMEDY_REPLACE),
+             LOG_PROBLEM("corrupt"));
         return ERR_CORRUPT;
     }
     LOGI("initial corruption checking passed; no corruption",

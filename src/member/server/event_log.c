@@ -16,12 +16,19 @@
 #include <stdio.h>
 #include <string.h>
 
+#define SLOW_SYNC_NS NS_PER_S /* as in etcd */
+
 static const char *direction_text(enum peer_direction direction)
 {
     return direction == PEER_RECEIVING ? "from the peer" : "to the peer";
 }
 
-static enum log_level level_of(enum peer_notice_kind kind)
+struct grade {
+    enum log_level level;
+    const char *problem; /* NULL: none */
+};
+
+static struct grade grade_of(enum peer_notice_kind kind)
 {
     switch (kind) {
     case PEER_NOTICE_STREAM_UP:
@@ -30,39 +37,48 @@ static enum log_level level_of(enum peer_notice_kind kind)
     case PEER_NOTICE_SNAPSHOT_SENT:
     case PEER_NOTICE_SNAPSHOT_RECEIVING:
     case PEER_NOTICE_SNAPSHOT_RECEIVED:
-        return LOG_INFO;
+        break;
     case PEER_NOTICE_CLUSTER_MISMATCH:
+        return (struct grade){LOG_ERROR, PROBLEM_ID("cluster-id")};
+    case PEER_NOTICE_CLUSTER_REJECTED:
+        return (struct grade){LOG_WARN, PROBLEM_ID("cluster-id")};
     case PEER_NOTICE_ORIGIN_MISMATCH:
     case PEER_NOTICE_HISTORY_MISMATCH:
+        return (struct grade){LOG_ERROR, PROBLEM_ID("split-brain")};
     case PEER_NOTICE_VERSION_MISMATCH:
+        return (struct grade){LOG_ERROR, PROBLEM_ID("version")};
     case PEER_NOTICE_REMOVED:
-        return LOG_ERROR;
+        return (struct grade){LOG_ERROR, PROBLEM_ID("removed")};
     case PEER_NOTICE_STREAM_DOWN:
     case PEER_NOTICE_INACTIVE:
     case PEER_NOTICE_UNREACHABLE:
+    case PEER_NOTICE_URL_UNSUPPORTED:
+        return (struct grade){LOG_WARN, PROBLEM_ID("unreachable")};
     case PEER_NOTICE_BUFFER_FULL:
+        return (struct grade){LOG_WARN, PROBLEM_ID("slow-link")};
     case PEER_NOTICE_CLOCK:
-    case PEER_NOTICE_CLUSTER_REJECTED:
+        return (struct grade){LOG_WARN, PROBLEM_ID("clock")};
     case PEER_NOTICE_ID_MISMATCH:
+        return (struct grade){LOG_WARN, PROBLEM_ID("wrong-member")};
     case PEER_NOTICE_REFUSED:
     case PEER_NOTICE_MALFORMED:
+        return (struct grade){LOG_WARN, PROBLEM_ID("peer-request")};
     case PEER_NOTICE_SNAPSHOT_NOT_SENT:
     case PEER_NOTICE_SNAPSHOT_NOT_RECEIVED:
-    case PEER_NOTICE_URL_UNSUPPORTED:
-        break;
+        return (struct grade){LOG_WARN, PROBLEM_ID("snapshot-transfer")};
     }
-    return LOG_WARN;
+    return (struct grade){LOG_INFO};
 }
 
 void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notice *notice)
 {
-    enum log_level level = level_of(notice->kind);
+    const struct grade grade = grade_of(notice->kind);
     if (notice->kind == PEER_NOTICE_ACTIVE || notice->kind == PEER_NOTICE_INACTIVE)
-        CHRONICLE_UNLOGGED(CHRONICLE_PEER, level,
+        CHRONICLE_UNLOGGED(CHRONICLE_PEER, grade.level,
                            notice->kind == PEER_NOTICE_ACTIVE ? "connected to a member"
                                                               : "lost the connection to a member",
-                           LOG_HEX("member-id", notice->peer));
-    if (!log_enabled(level))
+                           LOG_HEX("member-id", notice->peer), LOG_PROBLEM(grade.problem));
+    if (!log_enabled(grade.level))
         return;
     struct log_field fields[16];
     unsigned count = 0;
@@ -114,14 +130,17 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
         fields[count++] = LOG_STR("detail", notice->detail);
     if (notice->error.code)
         fields[count++] = LOG_ERR(notice->error);
-    log_line(level, NULL, __FILE__, __LINE__, peer_notice_text(notice->kind), fields, count);
+    if (grade.problem)
+        fields[count++] = LOG_PROBLEM(grade.problem);
+    log_line(grade.level, NULL, __FILE__, __LINE__, peer_notice_text(notice->kind), fields, count);
 }
 
 void event_log_opened(const struct boot *boot)
 {
     if (boot->log_recovery.cut_bytes)
-        CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "cut a torn end off the write-ahead log",
-                  LOG_UINT("bytes", boot->log_recovery.cut_bytes));
+        CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
+                  "truncated an incomplete write at the end of the WAL, as after a crash",
+                  LOG_UINT("bytes", boot->log_recovery.cut_bytes), LOG_PROBLEM("torn-write"));
     if (boot->imported_from)
         LOGI("took over the store of another etcd", LOG_STR("path", boot->imported_from),
              LOG_UINT("index", boot->store_index));
@@ -162,17 +181,17 @@ static void warn_if_alone(const struct config *config, size_t member_count)
     if (member_count != 1 ||
         cluster_list_parse(&arena, config->initial_cluster, &list, &unused).code || list.count < 2)
         return;
-    const char *way_out =
-        arena_printf(&arena,
-                     "to found that cluster without this member's keys: stop it, move "
-                     "%s/member%s%s away, and start it again; "
-                     "to keep the keys: give it its peer URL with `etcdctl member update`, then "
-                     "`etcdctl member add` each of the others",
-                     config->data_dir, config->wal_dir[0] ? " and " : "", config->wal_dir);
+    const char *way_out = arena_printf(
+        &arena,
+        "to bootstrap that cluster without this member's keys: stop it, move %s/member%s%s away, "
+        "and start it again; to keep the keys: give it its peer URL with `etcdctl member update`, "
+        "then `etcdctl member add` each of the others",
+        config->data_dir, config->wal_dir[0] ? " and " : "", config->wal_dir);
     LOGW(
         "this member is a cluster of one; ETCD_INITIAL_CLUSTER (--initial-cluster) names others, "
         "but counts only at the first start",
-        LOG_STR("initial-cluster", config->initial_cluster), LOG_STR("way-out", way_out));
+        LOG_STR("initial-cluster", config->initial_cluster), LOG_STR("way-out", way_out),
+        LOG_PROBLEM("single-member"));
 }
 
 /* ENOSPC has two causes, and `df` shows only one of them. */
@@ -190,14 +209,15 @@ void event_log_disk(const struct boot *boot, enum core_notice kind,
 {
     switch (kind) {
     case CORE_LOG_FULL:
-        CHRONICLE(CHRONICLE_DISK, LOG_ERROR,
-                  "no room for the write-ahead log; this member steps back until there is",
-                  LOG_STR("lacks", lack_in(boot->log_dir)));
+        CHRONICLE(
+            CHRONICLE_DISK, LOG_ERROR,
+            "disk full: no room for the write-ahead log; rejecting writes until space is freed",
+            LOG_STR("lacks", lack_in(boot->log_dir)), LOG_PROBLEM("disk-full"));
         return;
     case CORE_STORE_FULL:
         CHRONICLE(CHRONICLE_DISK, LOG_ERROR,
-                  "no room for the store; this member steps back until there is",
-                  LOG_STR("lacks", lack_in(boot->store_parent)));
+                  "disk full: no room for the store; rejecting writes until space is freed",
+                  LOG_STR("lacks", lack_in(boot->store_parent)), LOG_PROBLEM("disk-full"));
         return;
     case CORE_LOG_ROOM:
         CHRONICLE(CHRONICLE_DISK, LOG_INFO, "there is room for the write-ahead log again");
@@ -206,9 +226,10 @@ void event_log_disk(const struct boot *boot, enum core_notice kind,
         CHRONICLE(CHRONICLE_DISK, LOG_INFO, "there is room for the store again");
         return;
     case CORE_STORE_FAULT:
-        CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR, "bad bytes in the store; cleaning goes no further",
+        CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR,
+                  "bad bytes in the store: a file is corrupt; space reclamation stopped",
                   LOG_STR("file", fault->file), LOG_UINT("offset", fault->offset),
-                  LOG_UINT("change", fault->seq));
+                  LOG_UINT("change", fault->seq), LOG_PROBLEM("damaged"));
         return;
     }
 }
@@ -221,7 +242,7 @@ void event_log_slow_call(const struct front_slow_call *call)
         io_address_text(call->remote, remote);
     LOGW("request stats", LOG_NS("time spent", (int64_t)call->took_ns), LOG_STR("remote", remote),
          LOG_STR("response type", path), LOG_UINT("request size", call->request_bytes),
-         LOG_UINT("code", call->code));
+         LOG_UINT("code", call->code), LOG_PROBLEM("slow-request"));
 }
 
 void event_log_snapshot(uint64_t bytes, const char *version)
@@ -239,7 +260,14 @@ void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index)
     (void)snprintf(request, sizeof(request), "index:%llu", (unsigned long long)index);
     LOGW("apply request took too long", LOG_NS("took", (int64_t)took_ns),
          LOG_NS("expected-duration", (int64_t)limit_ns), LOG_STR("prefix", ""),
-         LOG_STR("request", request));
+         LOG_STR("request", request), LOG_PROBLEM("slow-request"));
+}
+
+void event_log_sync(uint64_t took_ns)
+{
+    if (took_ns > SLOW_SYNC_NS)
+        LOGW("slow fdatasync", LOG_NS("took", (int64_t)took_ns),
+             LOG_NS("expected-duration", SLOW_SYNC_NS), LOG_PROBLEM("slow-disk"));
 }
 
 void member_watch_init(struct member_watch *self, const struct config *config, uint64_t member_id,
@@ -276,7 +304,8 @@ static void watch_leader(struct member_watch *self, const struct replica_view *v
                            LOG_HEX("leader-id", view->leader_id), LOG_UINT("term", view->term));
     else if (line[0])
         CHRONICLE_UNLOGGED(CHRONICLE_ELECTION, LOG_WARN, "this member lost its leader",
-                           LOG_HEX("leader-id", self->leader_id), LOG_UINT("term", view->term));
+                           LOG_HEX("leader-id", self->leader_id), LOG_UINT("term", view->term),
+                           LOG_PROBLEM("no-leader"));
     self->leader_id = view->leader_id;
     self->had_leader |= view->leader_id != 0;
     self->term = view->term;
@@ -304,8 +333,8 @@ static void watch_no_space(struct member_watch *self, const struct replica_view 
     if (raised_for && !self->no_space)
         CHRONICLE(
             CHRONICLE_ALARM, LOG_ERROR,
-            "the alarm NOSPACE is raised: the quota is reached or disks are full; writes that need "
-            "room are refused",
+            "the alarm NOSPACE is raised: the quota is reached or disks are full; rejecting writes "
+            "that need space",
             LOG_HEX("alarm-member-id", raised_for),
             LOG_INT("bytes-in-use", view->size_in_use_bytes + view->uncounted_bytes),
             LOG_INT("quota-bytes", config_quota_bytes(self->config)),
@@ -313,7 +342,8 @@ static void watch_no_space(struct member_watch *self, const struct replica_view 
             LOG_STR("hint",
                     "for the quota: delete keys that you do not need and run `etcdctl compact "
                     "REVISION`, or raise --quota-backend-bytes; then run `etcdctl alarm disarm`. "
-                    "For full disks: free space"));
+                    "For full disks: free space"),
+            LOG_PROBLEM("no-space"));
     else if (!raised_for && self->no_space)
         CHRONICLE(CHRONICLE_ALARM, LOG_INFO,
                   "the alarm NOSPACE is over; writes are accepted again");
@@ -331,7 +361,8 @@ static void watch_overload(struct member_watch *self, const struct replica_view 
              LOG_UINT("pending-writes", view->proposals_pending),
              LOG_STR("way-out",
                      "find the busiest clients with `etcdctl top`, and check the disks and the "
-                     "links between members"));
+                     "links between members"),
+             LOG_PROBLEM("overload"));
     else
         LOGI("this member is no longer overloaded",
              LOG_NS("took", (int64_t)(now_ms - self->overloaded_from_ms) * 1000000));
@@ -364,29 +395,32 @@ static void watch_corrupt(struct member_watch *self, const struct replica_view *
     }
     if (raised_for && raised_for != self->corrupt_id)
         CHRONICLE_UNLOGGED(CHRONICLE_ALARM, LOG_ERROR, "the alarm CORRUPT is raised",
-                           LOG_HEX("member-id", raised_for));
+                           LOG_HEX("member-id", raised_for), LOG_PROBLEM("corrupt"));
     else if (!raised_for && self->corrupt_id)
         CHRONICLE_UNLOGGED(CHRONICLE_ALARM, LOG_INFO, "the alarm CORRUPT is over");
     self->corrupt_id = raised_for;
     if (corrupt && !self->corrupt)
         LOGE("this member's data differ from those of the others",
              LOG_HEX("local-member-id", self->member_id), LOG_STR("alarm", "CORRUPT"),
-             LOG_STR("way-out", REMEDY_DIFFERS));
+             LOG_STR("way-out", REMEDY_DIFFERS), LOG_PROBLEM("corrupt"));
     self->corrupt = corrupt;
 }
 
 static void watch_stalls(struct member_watch *self, const struct replica_view *view)
 {
     if (view->log_stalled && !self->stalled)
-        CHRONICLE(
-            CHRONICLE_DISK, LOG_WARN,
-            "the disk of the write-ahead log stalls; another member shall lead",
-            LOG_NS("expected-duration", (int64_t)self->config->election_timeout_ms * 1000000));
+        CHRONICLE(CHRONICLE_DISK, LOG_WARN,
+                  "the disk of the write-ahead log stalls; this member avoids leadership until the "
+                  "disk responds",
+                  LOG_NS("expected-duration", (int64_t)self->config->election_timeout_ms * 1000000),
+                  LOG_PROBLEM("disk-stalled"));
     else if (!view->log_stalled && self->stalled)
         CHRONICLE(CHRONICLE_DISK, LOG_INFO, "the disk of the write-ahead log answers again");
     if (view->store_stalled && !self->store_stalled)
-        CHRONICLE(CHRONICLE_DISK, LOG_WARN,
-                  "the disk of the store stalls; another member shall lead");
+        CHRONICLE(
+            CHRONICLE_DISK, LOG_WARN,
+            "the disk of the store stalls; this member avoids leadership until the disk responds",
+            LOG_PROBLEM("disk-stalled"));
     else if (!view->store_stalled && self->store_stalled)
         CHRONICLE(CHRONICLE_DISK, LOG_INFO, "the disk of the store answers again");
     self->stalled = view->log_stalled;

@@ -77,7 +77,8 @@ static void greeted(void *ctx, const Doctorpb__Chart *own, const Doctorpb__Chart
     if (is_news(self, theirs->member_id, buf_bytes(&text)) && text.len)
         LOGW("another member has different settings", LOG_HEX("local-member-id", own->member_id),
              LOG_HEX("remote-peer-id", theirs->member_id),
-             LOG_STR("remote-peer-name", theirs->name), LOG_BYTES("differences", buf_bytes(&text)));
+             LOG_STR("remote-peer-name", theirs->name), LOG_BYTES("differences", buf_bytes(&text)),
+             LOG_PROBLEM("differs"));
 }
 
 /* ── The call ───────────────────────────────────────────────────────────────────────────────── */

@@ -26,8 +26,10 @@ static void written(struct io_job *job)
 {
     struct history_writer *self = LIST_ENTRY(job, struct history_writer, job);
     if (self->error.code && !self->retry_ms)
-        LOGW("cannot write the store's file history", LOG_STR("dir", self->store_dir),
-             LOG_ERR(self->error));
+        LOGW(
+            "cannot write the store's history file, which split-brain detection needs after a "
+            "restart",
+            LOG_STR("dir", self->store_dir), LOG_ERR(self->error), LOG_PROBLEM("disk-error"));
     self->retry_ms = self->error.code ? io_loop_now_ms(job->loop) + RETRY_MS : 0;
     self->is_due |= !err_ok(self->error);
     self->is_busy = false;

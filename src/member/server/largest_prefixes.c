@@ -37,7 +37,7 @@ static void measured(void *ctx, err e, struct usage_tally *tally)
         LOGW("one of the largest prefixes; `etcdctl du` shows more", LOG_UINT("rank", i + 1),
              LOG_BYTES("prefix", escaped(row->name, &arena)), LOG_UINT("keys", row->usage.keys),
              LOG_UINT("live-bytes", row->usage.live_bytes),
-             LOG_UINT("history-bytes", row->usage.history_bytes));
+             LOG_UINT("history-bytes", row->usage.history_bytes), LOG_PROBLEM("no-space"));
     }
     arena_done(&arena);
 }

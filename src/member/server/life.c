@@ -16,8 +16,11 @@
 
 __attribute__((noreturn)) static void die(const char *what, const char *file, err e)
 {
+    const char *problem = PROBLEM_ID(err_is(e, ERR_CORRUPT)     ? "damaged"
+                                     : err_is(e, ERR_DISK_FULL) ? "disk-full"
+                                                                : "disk-error");
     LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", file ? file : ""),
-         LOG_ERR(e), LOG_STR("way-out", damage_way_out(file, e)));
+         LOG_ERR(e), LOG_STR("way-out", damage_way_out(file, e)), LOG_PROBLEM(problem));
     log_done();
     _exit(1);
 }
@@ -32,10 +35,10 @@ static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 static void raft_trace(void *ctx, enum raft_trace_level said, const char *line)
 {
     (void)ctx;
-    bool news = said >= RAFT_TRACE_NOTICE;
-    enum log_level level = said == RAFT_TRACE_ERROR ? LOG_ERROR : news ? LOG_INFO : LOG_DEBUG;
-    if (log_enabled(level))
-        log_line(level, "raft", __FILE__, __LINE__, line, NULL, 0);
+    if (said == RAFT_TRACE_ERROR)
+        LOG_AT(LOG_ERROR, "raft", line, LOG_PROBLEM("raft"));
+    else
+        LOG_AT(said >= RAFT_TRACE_NOTICE ? LOG_INFO : LOG_DEBUG, "raft", line);
 }
 
 /* ── The core's callbacks ────────────────────────────────────────────────────────────────────── */

@@ -170,7 +170,8 @@ static err listener_of(struct listeners *self, const struct url *url, const stru
         return e;
     TRY(io_address_parse("0.0.0.0", url->port, &address));
     TRY(find_or_bind(self, &address, how, ret_listener));
-    LOGW("listening on IPv4 alone, because the port is in use on IPv6", LOG_STR("url", url->text));
+    LOGW("listening on IPv4 alone, because the port is in use on IPv6", LOG_STR("url", url->text),
+         LOG_PROBLEM("port-in-use"));
     return OK;
 }
 

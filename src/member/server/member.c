@@ -64,6 +64,7 @@ struct member_run {
     struct member_tls tls;
     struct supervisor supervisor;
     struct arena reasons; /* of refusals that come before the boot */
+    const char *problem;  /* the identifier of a failed start */
     struct listeners listeners;
     struct fronts fronts;
     struct life *life;
@@ -127,7 +128,7 @@ static void view_changed(void *ctx)
     /* The log may hold a newer version than the store that the start has checked. */
     if (view->has_caught_up && membership_is_too_new(view->members)) {
         LOGF("invalid downgrade; server version is lower than determined cluster version",
-             LOG_STR("error", REMEDY_TOO_NEW));
+             LOG_STR("error", REMEDY_TOO_NEW), LOG_PROBLEM("version"));
         log_done();
         _exit(1);
     }
@@ -207,8 +208,11 @@ static err open_listeners(struct member_run *self, const char **ret_reason)
                                        .ctx = self,
                                        .arena = &self->reasons};
         err e = listeners_add_member(&self->listeners, self->config, kind, how, ret_reason);
+        if (err_is(e, ERR_EXISTS))
+            self->problem = PROBLEM_ID("port-in-use");
         if (e.code && kind == PORT_PEERS)
-            LOGE("creating peer listener failed", LOG_STR("error", *ret_reason));
+            LOGE("creating peer listener failed", LOG_STR("error", *ret_reason),
+                 LOG_PROBLEM(self->problem));
         TRY(e);
     }
     return OK;
@@ -303,8 +307,9 @@ static void removed_timer_fired(void *ctx)
         return;
     }
     LOGW("server error",
-         LOG_STR("error", "the member has been permanently removed from the cluster"));
-    LOGW("data-dir used by this member must be removed");
+         LOG_STR("error", "the member has been permanently removed from the cluster"),
+         LOG_PROBLEM("removed"));
+    LOGW("data-dir used by this member must be removed", LOG_PROBLEM("removed"));
     begin_stop(self);
 }
 
@@ -394,7 +399,9 @@ static void reads_recovered(void *ctx)
         self->config->force_new_cluster) /* it would force again */
         return;
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
-              "the disk returns all files again; restarting to read them anew");
+              "the disk returns all files again; read errors have stopped, so restarting to reload "
+              "the store",
+              LOG_PROBLEM("repaired"));
     io_loop_timer_after(self->loop, &self->restart_timer, 0);
 }
 
@@ -480,7 +487,8 @@ static void install(struct member_run *self)
     life_free(TAKE(self->life));
     idle_trim_heap();
     if (next_life(self, &reason).code) {
-        LOGF("the received snapshot cannot be opened", LOG_STR("error", reason));
+        LOGF("the received snapshot cannot be opened", LOG_STR("error", reason),
+             LOG_PROBLEM("snapshot-transfer"));
         log_done();
         _exit(1);
     }
@@ -530,6 +538,8 @@ static err open_directory(struct member_run *self, const char **ret_reason)
         TRY(replacer_pause(&self->replacer, ret_reason));
         e = try_directory(self, failed_reads, ret_reason);
     }
+    if (self->life && self->life->boot.problem)
+        self->problem = self->life->boot.problem;
     TRY(e);
     replacer_opened(&self->replacer);
     if (replacement_wants_vote(&self->replacer.replacement))
@@ -617,10 +627,19 @@ static int serve(struct member_run *self)
     bool left = self->leave_at_ms && !self->signal_number;
     bool to_hear_it = left && !self->watch.had_leader; /* restarted only to hear of it */
     if (to_hear_it)
-        LOGF("listener failed", LOG_STR("error", "server is stopping"));
+        LOGF("listener failed", LOG_STR("error", "server is stopping"), LOG_PROBLEM("removed"));
     int result = self->restarts ? MEMBER_RESTARTS : to_hear_it ? -1 : self->signal_number;
     end_in_time(self, result);
     return result;
+}
+
+/* etcd calls nearly every failed start "discovery failed", which misleads. */
+static void report_failed_start(const char *problem, const char *reason)
+{
+    if (strcmp(problem, "discovery") == 0)
+        LOGF("discovery failed", LOG_STR("error", reason), LOG_PROBLEM("discovery"));
+    else
+        LOGF("failed to start etcd", LOG_STR("error", reason), LOG_PROBLEM(problem));
 }
 
 static void register_metrics(void)
@@ -642,6 +661,7 @@ int member_run(const struct config *config)
     struct member_run *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->config = config;
+    self->problem = PROBLEM_ID("start");
     self->fs = member_files(config);
     arena_init(&self->reasons, 256);
     (void)signal(SIGPIPE, SIG_IGN);
@@ -656,7 +676,7 @@ int member_run(const struct config *config)
     if (err_ok(e))
         e = start(self, &reason);
     if (e.code)
-        LOGF("discovery failed", LOG_STR("error", reason));
+        report_failed_start(self->problem, reason);
     int result = e.code ? -1 : serve(self);
     take_down(self);
     supervisor_done(&self->supervisor);

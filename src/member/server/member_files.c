@@ -33,7 +33,7 @@ static err map_locked(void *ctx, int file, unsigned flags, uint64_t offset, size
         LOGE(
             "--memory-mlock cannot lock all of the store; raise the limit (ulimit -l, "
             "LimitMEMLOCK)",
-            LOG_UINT("bytes", len), LOG_STR("error", strerror(errno)));
+            LOG_UINT("bytes", len), LOG_STR("error", strerror(errno)), LOG_PROBLEM("memory-lock"));
     return OK;
 }
 

@@ -127,10 +127,10 @@ void member_log_own_promotion(const struct replica_view *view, err answer)
             "the leader refuses this learner's promotion; with authentication on, the leader must "
             "run Coracle and verify peer certificates",
             LOG_HEX("leader-id", view->leader_id),
-            LOG_STR("way-out", "run etcdctl member promote as root"));
+            LOG_STR("way-out", "run etcdctl member promote as root"), LOG_PROBLEM("learner"));
     else if (is_new)
         CHRONICLE(CHRONICLE_MEMBERS, LOG_WARN, "this learner was not promoted, and will ask again",
-                  LOG_HEX("leader-id", view->leader_id), LOG_ERR(answer));
+                  LOG_HEX("leader-id", view->leader_id), LOG_ERR(answer), LOG_PROBLEM("learner"));
 }
 
 struct line {
@@ -198,7 +198,8 @@ static void warn_if_replica_votes(struct member_log *self, const struct replica_
     self->replica_votes = true;
     CHRONICLE(CHRONICLE_MEMBERS, LOG_WARN,
               "this member has --learner-role=replica, but it is a voter, and votes",
-              LOG_STR("way-out", "remove it, and add it again with etcdctl member add --learner"));
+              LOG_STR("way-out", "remove it, and add it again with etcdctl member add --learner"),
+              LOG_PROBLEM("learner"));
 }
 
 /* A new member first replays the cluster's history. Changes from before it joined are not

@@ -174,14 +174,16 @@ static void warn_of_plain_urls(const struct side *self, const struct config *con
         for (size_t i = 0; *list != &config->listen_metrics_urls && i < (*list)->count; i++) {
             const struct url *url = &(*list)->items[i];
             if (!url_is_secure(url) && (has_files(self) || self->automatic))
-                LOGW(said->files_ignored, LOG_STR(said->url_key, url->text));
+                LOGW(said->files_ignored, LOG_STR(said->url_key, url->text),
+                     LOG_PROBLEM("tls-off"));
             if (!url_is_secure(url) && self->settings.require_client_cert)
-                LOGW(said->auth_ignored, LOG_STR(said->url_key, url->text));
+                LOGW(said->auth_ignored, LOG_STR(said->url_key, url->text), LOG_PROBLEM("tls-off"));
         }
     }
     if (self->settings.ca_file[0] && !listens_with_tls(self))
-        LOGW("nobody is asked for a certificate, because no URL is https",
-             LOG_STR("flag", said->file_flags[TLS_GROUP_CA]), LOG_STR("urls", said->listen_flag));
+        LOGW("client certificate authentication is off: no https listener",
+             LOG_STR("flag", said->file_flags[TLS_GROUP_CA]), LOG_STR("urls", said->listen_flag),
+             LOG_PROBLEM("tls-off"));
 }
 
 /* The flag of a check of the other end's certificate that is set; NULL if there is none. Without
@@ -288,7 +290,7 @@ static err open_side(struct member_tls *self, const struct config *config, struc
     side.settings.min_version = side.info->only_tls13 ? "TLS1.3" : config->tls_min_version;
     side.settings.max_version = config->tls_max_version;
     if (side.automatic && has_files(&side)) {
-        LOGW(said->auto_ignored);
+        LOGW(said->auto_ignored, LOG_PROBLEM("notice"));
         side.automatic = false;
     }
     warn_of_plain_urls(&side, config);
@@ -305,7 +307,7 @@ static err open_side(struct member_tls *self, const struct config *config, struc
         return OK;
     if (side.settings.require_client_cert && !side.settings.ca_file[0])
         LOGW("client certificates of every authority that the system trusts are accepted",
-             LOG_STR("missing-flag", said->file_flags[TLS_GROUP_CA]));
+             LOG_STR("missing-flag", said->file_flags[TLS_GROUP_CA]), LOG_PROBLEM("trust"));
     self->demands_certificate[side.which] =
         listens_with_tls(&side) && !side.automatic &&
         (side.settings.require_client_cert || side.settings.ca_file[0]);
@@ -343,7 +345,8 @@ static void log_dial_failure(void *ctx, const char *address, const char *reason)
     if (now_ms < *until_ms)
         return;
     *until_ms = now_ms + QUIET_MS;
-    LOGW("failed to reach the peer URL", LOG_STR("address", address), LOG_STR("error", reason));
+    LOGW("failed to reach the peer URL", LOG_STR("address", address), LOG_STR("error", reason),
+         LOG_PROBLEM("tls"));
 }
 
 /* A host with several addresses must dial from the one that its certificate names. */
@@ -360,7 +363,8 @@ static void choose_local_address(const struct url_list *advertised, struct io_ad
         *ret_address = address;
         return;
     }
-    LOGW("unable to set a member local address due to lack of suitable local addresses");
+    LOGW("unable to set a member local address due to lack of suitable local addresses",
+         LOG_PROBLEM("notice"));
 }
 
 err member_tls_open(struct member_tls *self, const struct config *config, const char **ret_reason)
@@ -370,7 +374,7 @@ err member_tls_open(struct member_tls *self, const struct config *config, const 
     arena_init(&self->arena, 512);
     err e = open_side(self, config, peer_side(config), ret_reason);
     if (!err_ok(e)) {
-        LOGE("creating peer listener failed", LOG_STR("error", *ret_reason));
+        LOGE("creating peer listener failed", LOG_STR("error", *ret_reason), LOG_PROBLEM("start"));
         return e;
     }
     self->dialer = (struct peer_dialer){.tls = tls_monitor_context(self->sides[TLS_SIDE_PEER]),
@@ -391,7 +395,8 @@ void member_tls_report_idle_guards(const struct member_tls *self)
     metric_register(&count);
     metric_set(&count, self->idle_guards.count);
     for (unsigned i = 0; i < self->idle_guards.count; i++)
-        LOGE(IDLE_GUARD_MESSAGE, LOG_STR("error", self->idle_guards.reasons[i]));
+        LOGE(IDLE_GUARD_MESSAGE, LOG_STR("error", self->idle_guards.reasons[i]),
+             LOG_PROBLEM("security-setting"));
 }
 
 void member_tls_done(struct member_tls *self)

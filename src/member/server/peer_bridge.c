@@ -16,21 +16,22 @@ static uint64_t now_ms(const struct peer_bridge *self)
 
 /* The text has the remedy. The one for damage would blame a disk that is fine. */
 __attribute__((noreturn)) static void exit_for(const struct peer_bridge *self, const char *what,
-                                               err e)
+                                               err e, const char *problem)
 {
     LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", self->data_dir),
-         LOG_ERR(e));
+         LOG_ERR(e), LOG_PROBLEM(problem));
     log_done();
     _exit(1);
 }
 
 static void warn_of_rollback(uint64_t member_id)
 {
-    CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
-              "this member was rolled back; it counts towards no majority until it has caught up",
-              LOG_HEX("local-member-id", member_id),
-              LOG_STR("cause", "it is an older copy, or its disk has dropped synced data"),
-              LOG_STR("if-it-lasts", REMEDY_ROLLED_BACK));
+    CHRONICLE(
+        CHRONICLE_REPAIR, LOG_WARN,
+        "this member was rolled back; it does not count towards the quorum until it has caught up",
+        LOG_HEX("local-member-id", member_id),
+        LOG_STR("cause", "it is an older copy, or its disk has dropped synced data"),
+        LOG_STR("if-it-lasts", REMEDY_ROLLED_BACK), LOG_PROBLEM("rolled-back"));
 }
 
 /* Without the record, a restart would give the member its vote back. */
@@ -46,7 +47,7 @@ static void record_rollback(const struct peer_bridge *self, uint64_t leader)
                    "its directories are an older copy, and it cannot record that; the leader %llx "
                    "has the newest data. Make them writable, or " REMEDY_REPLACE,
                    (unsigned long long)leader);
-    exit_for(self, what, e);
+    exit_for(self, what, e, PROBLEM_ID("rolled-back"));
 }
 
 static void end_as_lone_founder(const struct peer_bridge *self, uint64_t caller, struct bytes urls)
@@ -60,7 +61,7 @@ static void end_as_lone_founder(const struct peer_bridge *self, uint64_t caller,
         "To go on alone with their data, start once with --force-new-cluster. To rejoin, keep a "
         "copy of them, and put the newest directories back or " REMEDY_REPLACE,
         (unsigned long long)caller);
-    exit_for(self, what, ERR_CORRUPT);
+    exit_for(self, what, ERR_CORRUPT, PROBLEM_ID("lost-data"));
 }
 
 /* This member has forgotten nothing of its own history, so it may start again. */
@@ -73,7 +74,7 @@ static void end_for_former_leader(const struct peer_bridge *self, uint64_t leade
         "--force-new-cluster. Stop the members of that cluster, and start this one "
         "again. To keep their data instead, " REMEDY_REPLACE,
         (unsigned long long)leader);
-    exit_for(self, what, ERR_MISMATCH);
+    exit_for(self, what, ERR_MISMATCH, PROBLEM_ID("former-cluster"));
 }
 
 static void step(void *ctx, const struct raft_message *message)
@@ -84,7 +85,7 @@ static void step(void *ctx, const struct raft_message *message)
     if (verdict == VERDICT_OTHER_HISTORY && !was_split)
         LOGE(peer_notice_text(PEER_NOTICE_HISTORY_MISMATCH),
              LOG_HEX("local-member-id", self->member_id), LOG_HEX("remote-peer-id", message->from),
-             LOG_STR("way-out", HISTORY_REMEDY));
+             LOG_STR("way-out", HISTORY_REMEDY), LOG_PROBLEM("split-brain"));
     if (verdict == VERDICT_FORMER_LEADER)
         end_for_former_leader(self, message->from);
     if (verdict == VERDICT_ROLLED_BACK)

@@ -37,8 +37,8 @@ static const struct row {
      TROUBLE_DISK_FULL},
     {"disk-stalled", WARNING, "health", "Check its disk." ASK_FIRST, TROUBLE_LOG_STALLED,
      TROUBLE_STORE_STALLED | TROUBLE_STORE_HUNG},
-    {"slow-disk", WARNING, "slow-disk", "Give the log an SSD that nothing else keeps busy.",
-     TROUBLE_LOG_SLOW},
+    {"slow-disk", WARNING, "slow-disk",
+     "Move other work off the disk, or give the WAL its own SSD.", TROUBLE_LOG_SLOW},
     {"damaged", CRITICAL, "health", "Its log says whether it can repair itself." ASK_FIRST,
      TROUBLE_DAMAGED, TROUBLE_HALTED | TROUBLE_AWAITS_REPAIR | TROUBLE_UNREADABLE},
     {"corrupt", CRITICAL, "health", REMEDY_DIFFERS, TROUBLE_CORRUPT},
@@ -66,7 +66,7 @@ static const struct row {
     {"client-certificate", WARNING, "certificate",
      "Renew it, and restart the client if it stays connected. The warning may last a day more."},
     {"tls-files", CRITICAL, "certificate", "Its log says why. Correct them before any restart."},
-    {"security-setting", CRITICAL, "guard", "Its log names each, and so does `etcd doctor` there."},
+    {"security-setting", CRITICAL, "guard", "Correct or remove the settings that its log names."},
     {"clock", WARNING, "", "Run chrony or systemd-timesyncd on all hosts."},
 };
 #define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))

@@ -92,7 +92,7 @@ static const char *obstacle_of(const struct repair *self)
     if (self->log_state == LOG_LOST)
         return "its write-ahead log is damaged, so it must be replaced under a new ID";
     if (!replica_can_be_renewed(self->replica))
-        return "the other members are too few to be a majority";
+        return "the other members are too few for a quorum";
     if (alarms_has(replica_view_get(self->replica)->alarms, ALARM_CORRUPT, 0))
         return "the alarm CORRUPT is raised";
     if (self->files == FILES_WANT_STORE)
@@ -102,7 +102,7 @@ static const char *obstacle_of(const struct repair *self)
         return "its last repair began less than an hour ago";
     uint64_t need = repair_disk_need(replica_view_get(self->replica));
     if (repair_lacks_room(config->fs, config->store_dir, need))
-        return "its disk has no room for a second store";
+        return "its disk lacks the space for a second store";
     return NULL;
 }
 
@@ -132,7 +132,7 @@ static void tell_mended(const char *message, const struct revlog_fault *fault)
 {
     metric_add(&mended, 1);
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, message, LOG_STR("file", fault->file),
-              LOG_UINT("offset", fault->offset));
+              LOG_UINT("offset", fault->offset), LOG_PROBLEM("repaired"));
 }
 
 static void drop_log(struct repair *self)
@@ -182,12 +182,13 @@ bool repair_tick(struct repair *self, uint64_t now_ms)
     if (!obstacle && self->files != FILES_WANT_STORE)
         CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
                   "this member's store is damaged; it asks the leader for a new one",
-                  LOG_STR("file", fault.file), LOG_UINT("offset", fault.offset));
+                  LOG_STR("file", fault.file), LOG_UINT("offset", fault.offset),
+                  LOG_PROBLEM("damaged"));
     else if (obstacle && obstacle != self->obstacle)
         CHRONICLE(CHRONICLE_REPAIR, LOG_ERROR,
                   "this member's files are damaged, and it asks for no new store",
                   LOG_STR("reason", obstacle), LOG_STR("file", fault.file),
-                  LOG_UINT("offset", fault.offset));
+                  LOG_UINT("offset", fault.offset), LOG_PROBLEM("damaged"));
     self->obstacle = obstacle;
     report(self, obstacle ? FILES_DAMAGED : FILES_WANT_STORE);
     return false;
@@ -284,5 +285,5 @@ void repair_tell_done(const char *evidence)
 {
     metric_add(&stores, 1);
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "replaced the damaged store; check the disk",
-              LOG_STR("damaged-files", evidence));
+              LOG_STR("damaged-files", evidence), LOG_PROBLEM("repaired"));
 }

@@ -26,17 +26,16 @@ static uint64_t wall_s(void)
     return clock_wall_ns() / (uint64_t)NS_PER_S;
 }
 
-/* Logs a new reason at once, and an old one now and then. */
-static void say_waiting(struct replacer *self, const char *message, const char *reason,
-                        const char *cause)
+/* A new reason is logged at once, and an old one now and then. */
+static bool should_log(struct replacer *self, const char *reason)
 {
     uint32_t crc = crc32c(0, bytes_str(reason));
     uint64_t now_ms = io_loop_now_ms(self->config.loop);
     if (crc == self->said_crc && now_ms < self->said_ms + SAY_MS)
-        return;
+        return false;
     self->said_crc = crc;
     self->said_ms = now_ms;
-    LOGW(message, LOG_STR("reason", reason), LOG_STR("cause", cause));
+    return true;
 }
 
 /* ── At a start ─────────────────────────────────────────────────────────────────────────────── */
@@ -58,7 +57,9 @@ static err open_lobby(void *ctx, const char **ret_reason)
 void replacer_say_waiting(struct replacer *self, const char *reason, const char *cause)
 {
     io_loop_refresh(self->config.loop);
-    say_waiting(self, "this member cannot start yet, and waits", reason, cause);
+    if (should_log(self, reason))
+        LOGW("this member cannot start yet, and waits", LOG_STR("reason", reason),
+             LOG_STR("cause", cause), LOG_PROBLEM("starting"));
     supervisor_waiting(self->config.supervisor, reason, io_loop_now_ms(self->config.loop));
 }
 
@@ -130,13 +131,13 @@ static const char *obstacle_of(const struct replacer *self)
     if (replica_view_get(replica)->auth.enabled && !shows_certificate(config->config))
         return err_text(ERR_PEER_UNCERTIFIED);
     if (lacks_room(config, replica_view_get(replica)))
-        return "its disk has no room for a new log and a second store";
+        return "its disk lacks the space for a new log and a second store";
     err e = replica_check_replaceable(replica);
     if (e.code)
         return replacement_refusal_text(e);
     if (!replica_may_stop_for_repair(replica, self->damaged_ms))
-        return "too few of the others have reported sound files since the damage was found, "
-               "or can store writes";
+        return "too few of the others have reported intact files since the damage was found, or "
+               "can store writes";
     return NULL;
 }
 
@@ -150,13 +151,15 @@ static void damage_timer_fired(void *ctx)
     else if (e.code)
         obstacle = "member/" REPLACEMENT_MARK_NAME " cannot be written";
     if (obstacle) {
-        say_waiting(self, "this member cannot be replaced yet, and serves on", obstacle,
-                    LOG_IS_DAMAGED);
+        if (should_log(self, obstacle))
+            LOGW("this member cannot be replaced yet, and keeps serving",
+                 LOG_STR("reason", obstacle), LOG_STR("cause", LOG_IS_DAMAGED),
+                 LOG_PROBLEM("damaged"));
         io_loop_timer_lazy(self->config.loop, &self->damage_timer, 2 * PAUSE_MS);
         return;
     }
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "restarting to be replaced",
-              LOG_STR("cause", LOG_IS_DAMAGED));
+              LOG_STR("cause", LOG_IS_DAMAGED), LOG_PROBLEM("replaced"));
     self->config.restart(self->config.ctx);
 }
 
@@ -176,11 +179,13 @@ err replacer_record(struct replacer *self, enum replica_verdict verdict, struct 
     err e = write_doubt(self, is_lost ? REPLACEMENT_LOST : REPLACEMENT_DOUBTED, caller_urls);
     if (e.code && !err_is(e, ERR_MISMATCH))
         LOGE("cannot record that this member has lost entries; do not start it again",
-             LOG_STR("file", "member/" REPLACEMENT_MARK_NAME), LOG_ERR(e));
+             LOG_STR("file", "member/" REPLACEMENT_MARK_NAME), LOG_ERR(e),
+             LOG_PROBLEM("rolled-back"));
     if (e.code || !is_lost || !may_restart || !may_be_replaced(self->config.config))
         return e;
     LOGW("restarting to be replaced",
-         LOG_STR("cause", "the write-ahead log has lost entries that this member acknowledged"));
+         LOG_STR("cause", "the write-ahead log has lost entries that this member acknowledged"),
+         LOG_PROBLEM("replaced"));
     log_done();
     process_restart();
 }

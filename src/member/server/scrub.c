@@ -92,7 +92,7 @@ static void note_trouble(struct scrub *self, const struct io_scrub_report *repor
 {
     if (report->must_wait && !self->waits)
         LOGW("the scrub cannot read a file, and tries again",
-             LOG_STR("part", self->reads_log ? "write-ahead log" : "store"));
+             LOG_STR("part", self->reads_log ? "write-ahead log" : "store"), LOG_PROBLEM("scrub"));
     self->waits = report->must_wait;
     if (report->file[0] && !report->is_mended)
         scrub_note_finding(self, now_ms);

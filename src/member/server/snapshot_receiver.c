@@ -236,8 +236,9 @@ static void stage_done(struct io_job *job)
     if (self->error.code && wire)
         wire->useless(wire->ctx, self->error, self->reason);
     else if (self->error.code)
-        LOGW("a received snapshot is of no use", LOG_UINT("snapshot-index", self->build.index),
-             LOG_STR("reason", self->reason), LOG_ERR(self->error));
+        LOGW("cannot use the snapshot from the leader; discarding it",
+             LOG_UINT("snapshot-index", self->build.index), LOG_STR("reason", self->reason),
+             LOG_ERR(self->error), LOG_PROBLEM("snapshot-transfer"));
     bool taken = self->staged && (BUG(snapshot_recorded_early) ||
                                   replica_step_snapshot(replica, self->message, now_ms(home)));
     if (!taken)

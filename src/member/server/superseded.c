@@ -22,9 +22,9 @@ static bool is_received_db(const char *name)
 static void warn_of(const char *path)
 {
     LOGW(
-        "an outdated store of etcd is kept; it is no backup, and still holds keys and passwords "
+        "an outdated store of etcd is kept; it is not a backup, and still holds keys and passwords "
         "that were deleted since; this member does not need it, so you may remove it",
-        LOG_STR("path", path));
+        LOG_STR("path", path), LOG_PROBLEM("outdated-store"));
 }
 
 /* A start script must find a `db` wherever a kill interrupts this. So the file gets its new name as
@@ -54,7 +54,7 @@ static void rename_away(const struct superseded *self, int dir, const char *path
         LOGE(
             "cannot rename an outdated store of etcd; move it away, or tools will take it for "
             "current data",
-            LOG_STR("path", path), LOG_STR("error", err_text(e)));
+            LOG_STR("path", path), LOG_STR("error", err_text(e)), LOG_PROBLEM("outdated-store"));
         return;
     }
     LOGI("renamed an outdated store of etcd; to go back to etcd, run etcdutl export",

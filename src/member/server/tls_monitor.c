@@ -50,7 +50,7 @@ static err make_self_signed(const struct tls_monitor_config *config, struct tls_
                         config->self_signed_years, &made, ret_reason));
     if (made)
         LOGW("automatically generate certificates", LOG_STR("path", config->self_signed_dir),
-             LOG_UINT("years", config->self_signed_years));
+             LOG_UINT("years", config->self_signed_years), LOG_PROBLEM("self-signed"));
     return OK;
 }
 
@@ -68,7 +68,8 @@ static void watch_expiry(struct tls_monitor *self, enum tls_group which,
         struct tls_reason reason;
         self->next_renewal_s = now_s + RENEWAL_RETRY_S;
         if (!err_ok(make_self_signed(&self->config, &reason)))
-            LOGW("cannot renew the automatic certificate", LOG_STR("error", reason.text));
+            LOGW("cannot renew the automatic certificate", LOG_STR("error", reason.text),
+                 LOG_PROBLEM("self-signed"));
     }
     if (!tls_expiry_is_near(expiry, now_s) || now_s < self->told[which].next_warning_s)
         return;
@@ -77,7 +78,8 @@ static void watch_expiry(struct tls_monitor *self, enum tls_group which,
     LOGW(left_s > 0 ? "certificate expires soon" : "certificate has expired",
          LOG_STR("path", status->file), LOG_STR("subject", status->subject),
          LOG_STR("not-after", tls_time_text(status->not_after_s).text),
-         LOG_INT("days-left", left_s / TLS_DAY_S));
+         LOG_INT("days-left", left_s / TLS_DAY_S),
+         LOG_PROBLEM(left_s > 0 ? "certificate-expiring" : "certificate-expired"));
 }
 
 /* Returns whether the group's files on the disk are refused. */
@@ -91,9 +93,11 @@ static bool poll_group(struct tls_monitor *self, enum tls_group which)
         if (told->loads > 0)
             LOGI("reloaded TLS file", LOG_STR("side", side), LOG_STR("path", status.file));
         if (status.key_is_exposed)
-            LOGW("all users can read the key file", LOG_STR("path", status.key_file));
+            LOGW("all users can read the key file", LOG_STR("path", status.key_file),
+                 LOG_PROBLEM("key-permissions"));
         if (status.damaged_blocks > 0)
-            LOGW("skipped PEM blocks that are cut off or damaged", LOG_STR("path", status.file));
+            LOGW("skipped PEM blocks that are cut off or damaged", LOG_STR("path", status.file),
+                 LOG_PROBLEM("tls-files"));
         *told = (struct told){.loads = status.loads};
     }
     if (status.changes != told->changes)
@@ -101,8 +105,8 @@ static bool poll_group(struct tls_monitor *self, enum tls_group which)
     told->changes = status.changes;
     told->faulty_polls = status.fault.text[0] ? told->faulty_polls + 1 : 0;
     if (told->faulty_polls == FAULTY_POLLS_BEFORE_WARNING)
-        LOGW("cannot use the new TLS file; the old one stays in force", LOG_STR("side", side),
-             LOG_STR("error", status.fault.text));
+        LOGW("cannot use the new TLS file; still using the old one", LOG_STR("side", side),
+             LOG_STR("error", status.fault.text), LOG_PROBLEM("tls-files"));
     if (status.file && which != TLS_GROUP_CRL)
         watch_expiry(self, which, &status);
     return told->faulty_polls > 0;
@@ -155,7 +159,8 @@ static void watch_clients(struct tls_monitor *self)
     for (const struct tls_late_client *at = list.items; at < list.items + list.count; at++)
         LOGW("client certificate is due for renewal", LOG_STR("subject", at->subject.text),
              LOG_STR("remote-ip", at->ip.text),
-             LOG_STR("not-after", tls_time_text(at->expiry.at_s).text));
+             LOG_STR("not-after", tls_time_text(at->expiry.at_s).text),
+             LOG_PROBLEM("client-certificate"));
 }
 
 static void watch_peers(struct tls_monitor *self)
@@ -287,5 +292,5 @@ void tls_monitor_rejected(const struct tls_monitor *self, const struct io_addres
            self->config.side == TLS_SIDE_PEER ? "rejected connection on peer endpoint"
                                               : "rejected connection on client endpoint",
            LOG_STR("remote-addr", address), LOG_STR("server-name", server_name),
-           LOG_STR("error", reason));
+           LOG_STR("error", reason), LOG_PROBLEM("tls"));
 }

@@ -57,7 +57,8 @@ static void batch_sent(void *ctx, const struct client_result *result)
         struct bytes why = result->detail.len ? result->detail : result->text;
         LOGW("dropped trace spans", LOG_UINT("count", self->dropped),
              LOG_STR("address", self->config->tracing_address),
-             LOG_BYTES("error", failed ? why : BYTES_LIT("too many spans")));
+             LOG_BYTES("error", failed ? why : BYTES_LIT("too many spans")),
+             LOG_PROBLEM("tracing"));
         self->dropped = 0;
         self->warn_at_ms = io_loop_now_ms(self->loop) + WARN_EACH_MS;
     }

@@ -21,6 +21,8 @@ static err put_event(struct buf *out, const struct chronicle_event *event, bool 
     TRY(buf_printf(out, "{\"at_ms\":%" PRIu64 ",\"kind\":\"%s\",\"level\":\"%s\"",
                    event->wall_ns / NS_PER_MS, chronicle_kind_name(event->kind), level));
     TRY(status_put_text(out, ",\"message\":", bytes_str(event->message)));
+    if (event->problem)
+        TRY(status_put_text(out, ",\"problem\":", bytes_str(event->problem)));
     TRY(buf_printf(out, ",\"details\":["));
     for (unsigned i = 0; i < event->detail_count; i++) {
         const struct chronicle_detail *detail = &event->details[i];

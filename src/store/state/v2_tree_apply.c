@@ -52,7 +52,8 @@ static bool path_read(const char *text, struct bytes *ret_path)
         depth += path.data[i] == '/';
     if (depth > V2_TREE_DEPTH_MAX)
         LOGW("a key of etcd's v2 store is more than 255 levels deep, and is not kept",
-             LOG_BYTES("path-prefix", bytes_of(path.data, V2_TREE_DEPTH_MAX)));
+             LOG_BYTES("path-prefix", bytes_of(path.data, V2_TREE_DEPTH_MAX)),
+             LOG_PROBLEM("v2-store"));
     if (depth > V2_TREE_DEPTH_MAX || strstr(text, "//"))
         return false;
     *ret_path = path;

@@ -97,14 +97,14 @@ err archive_confirm(struct archive *self)
     }
     if (err_is(e, ERR_NOT_FOUND))
         return archive_blame(self, ERR_UNREACHABLE, &name,
-                             "has vanished: mount the archive again, or restart the follower to "
+                             "has vanished: mount the archive again, or restart the archiver to "
                              "use what is there now");
     if (e.code)
         return archive_is_unusable(e) ? ERR_UNREACHABLE : e;
     if (content.len < sizeof(uint64_t) || bytes_get_le64(content.data) != self->identity.id)
         return archive_blame(self, ERR_UNREACHABLE, &name,
-                             "belongs to another archive than at the follower's start: restart the "
-                             "follower to use it");
+                             "belongs to another archive than at the archiver's start: restart the "
+                             "archiver to use it");
     return OK;
 }
 

@@ -90,7 +90,9 @@ void follow_complain(struct follow_complaints *self, struct metric *counter, con
         return;
     (void)snprintf(self->text, sizeof(self->text), "%s", text);
     self->logged_ms = clock_mono_ms();
-    LOGW(message, LOG_STR("error", text));
+    LOGW(message, LOG_STR("error", text),
+         LOG_PROBLEM(counter == &follow_metrics.cluster_errors ? "archive-cluster"
+                                                               : "archive-storage"));
 }
 
 err follow_complain_of_archive(struct follow_complaints *self, err e, const char *message,
@@ -116,7 +118,7 @@ err follow_open_archive(struct follow *self, struct archive *archive)
     CHECK(archive->identity.id);
     if (atomic_load(&self->lacks_keys))
         return archive_fail(archive, ERR_ACCESS,
-                            "%s is encrypted; set BACKUP_KEY_FILE, and restart the follower",
+                            "%s is encrypted; set BACKUP_KEY_FILE, and restart the archiver",
                             self->settings.place);
     return archive_open(archive);
 }

@@ -56,9 +56,11 @@ static void tell(const struct follow_drill_result *result)
         LOGI("a drill has passed", LOG_STR("result", result->text));
         metric_add(&follow_metrics.passed_drills, 1);
     } else if (result->outcome == FOLLOW_DRILL_SKIPPED) {
-        LOGW("skipped a drill; the objects are only read back", LOG_STR("reason", result->text));
+        LOGW("skipped a drill; verifying the archive's objects without a test restore",
+             LOG_STR("reason", result->text), LOG_PROBLEM("drill-skipped"));
     } else {
-        LOGE("a drill has failed", LOG_STR("error", result->text));
+        LOGE("a drill has failed; the archive may not be restorable",
+             LOG_STR("error", result->text), LOG_PROBLEM("drill-failed"));
         metric_add(&follow_metrics.failed_drills, 1);
     }
     metric_set(&follow_metrics.drill_skipped, result->outcome == FOLLOW_DRILL_SKIPPED);

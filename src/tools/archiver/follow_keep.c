@@ -94,8 +94,8 @@ static err answer_rival(struct keeper *self)
     self->epoch += !self->rival_base_id; /* a copy may have written here before it left */
     self->rival_base_id = base->id;
     atomic_store(&self->follow->wants_note, true);
-    LOGW("another follower has begun a later timeline: two clusters may share this archive",
-         LOG_UINT("timeline", newest));
+    LOGW("another archiver has begun a later timeline: two clusters may share this archive",
+         LOG_UINT("timeline", newest), LOG_PROBLEM("archive-timeline"));
     return OK;
 }
 
@@ -136,8 +136,9 @@ static void check_base_age(struct keeper *self)
         interval_ms / 4 > BASE_PATIENCE_MS_MIN ? interval_ms / 4 : BASE_PATIENCE_MS_MIN;
     bool is_overdue = base_ms && archive_now_ms() > base_ms + interval_ms + patience_ms;
     if (is_overdue && !self->is_overdue)
-        LOGW("the next base is overdue",
-             LOG_UINT("age-seconds", (archive_now_ms() - base_ms) / MS_PER_S));
+        LOGW("the next base is overdue; restores take longer until a base snapshot succeeds",
+             LOG_UINT("age-seconds", (archive_now_ms() - base_ms) / MS_PER_S),
+             LOG_PROBLEM("archive-unhealthy"));
     self->is_overdue = is_overdue;
 }
 
@@ -197,7 +198,8 @@ static err ask_health(struct keeper *self)
         LOGI("the archive needs a base", LOG_STR("reason", self->archive.failure));
     } else if (self->verdict != before && self->verdict != ARCHIVE_HEALTHY) {
         metric_add(&follow_metrics.faults, 1);
-        LOGE("the archive has a fault, and needs a base", LOG_STR("error", self->archive.failure));
+        LOGE("the archive has a fault, and needs a base snapshot to be restorable again",
+             LOG_STR("error", self->archive.failure), LOG_PROBLEM("archive-fault"));
     }
     check_base_age(self);
     look_for_fork(self);

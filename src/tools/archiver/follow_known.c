@@ -61,6 +61,7 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
     if (err_is(e, ERR_NOT_FOUND))
         e = objects_put(state, name, id_text(root, id));
     if (e.code && !err_is(e, ERR_EXISTS))
-        LOGW("cannot remember the archive's ID", LOG_STR("error", objects_failure(state)));
+        LOGW("cannot save the archive's ID on this host; a restart will not detect a missing mount",
+             LOG_STR("error", objects_failure(state)), LOG_PROBLEM("archive-id"));
     return OK;
 }

@@ -36,7 +36,7 @@ static void on_unreadable(void *ctx)
     struct merger *self = ctx;
     if (!self->has_told_unreadable)
         LOGW("merging skips unreadable objects; etcd-backup verify names them all",
-             LOG_STR("error", self->archive.failure));
+             LOG_STR("error", self->archive.failure), LOG_PROBLEM("archive-fault"));
     self->has_told_unreadable = true;
 }
 

@@ -37,13 +37,14 @@ static const struct archive_root_row *own_row(const struct pruner *self)
 static void log_retention(uint64_t keep_ms, uint64_t before_ms, bool was_asked)
 {
     if (keep_ms < before_ms)
-        LOGW("shortened the retention", LOG_UINT("seconds", keep_ms / MS_PER_S));
+        LOGW("shortened the retention; older backups will be deleted",
+             LOG_UINT("seconds", keep_ms / MS_PER_S), LOG_PROBLEM("archive-retention"));
     else if (keep_ms != ARCHIVE_KEEP_ALL)
         LOGI("the retention is recorded", LOG_UINT("seconds", keep_ms / MS_PER_S));
     else if (was_asked)
         LOGI("the retention is recorded", LOG_STR("keep", "all"));
     else
-        LOGW("nothing is deleted until --keep sets a retention");
+        LOGW("nothing is deleted until --keep sets a retention", LOG_PROBLEM("archive-retention"));
 }
 
 /* A copy of the cluster may have shortened the retention while it shared the timeline. Either
@@ -74,7 +75,8 @@ static err record_row(struct pruner *self)
     if (has_expired)
         LOGW(
             "the root record was deleted, and is written again: remove the bucket's rule that "
-            "expires objects");
+            "expires objects",
+            LOG_PROBLEM("archive-fault"));
     uint64_t asked_ms = self->follow->settings.keep_ms;
     const struct archive_root_row *in_force =
         recorded || !self->root.count ? &row : &self->root.rows[self->root.count - 1];

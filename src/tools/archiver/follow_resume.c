@@ -37,7 +37,8 @@ const char *follow_resume_doubt(const struct follow_mark *mark, const struct lin
 void follow_resume_leave(struct follow_resume *self, const char *why)
 {
     LOGW("the cluster does not continue the timeline", LOG_UINT("timeline", self->mark.timeline),
-         LOG_INT("revision", self->mark.position.revision), LOG_STR("reason", why));
+         LOG_INT("revision", self->mark.position.revision), LOG_STR("reason", why),
+         LOG_PROBLEM("archive-timeline"));
     self->left_timeline = self->mark.timeline;
     self->mark.timeline = 0;
     self->has_gap = false;
@@ -150,7 +151,7 @@ static err begin_timeline(struct follow_resume *self, uint32_t timeline,
 static err refuse_new_timeline(struct follow_resume *self)
 {
     return archive_fail(&self->archive, ERR_NOT_FOUND,
-                        "this cluster continues no timeline in %s: only a follower begins one",
+                        "this cluster continues no timeline in %s: only an archiver begins one",
                         self->follow->settings.place);
 }
 
@@ -197,7 +198,8 @@ static err resume_newest(struct follow_resume *self, const struct archive_root *
             continue;
         err e = try_timeline(self, &starts->items[i], probe->cluster_id);
         if (archive_is_unusable(e)) {
-            LOGW("cannot resume a timeline", LOG_STR("error", self->archive.failure));
+            LOGW("cannot resume a timeline", LOG_STR("error", self->archive.failure),
+                 LOG_PROBLEM("archive-timeline"));
             break;
         }
         TRY(e);
@@ -249,7 +251,7 @@ static err record_gap(struct follow_resume *self, const struct link_probe *probe
     metric_add(&follow_metrics.gaps, 1);
     LOGW("recorded a gap: a compaction has removed changes that were not archived",
          LOG_UINT("timeline", self->mark.timeline), LOG_INT("after", writer.name.after),
-         LOG_INT("revision", position.revision));
+         LOG_INT("revision", position.revision), LOG_PROBLEM("archive-gap"));
     begin_run(self, self->mark.timeline, position.revision, &position);
     return OK;
 }

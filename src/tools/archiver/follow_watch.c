@@ -307,7 +307,7 @@ static void note_v2(struct watch *self)
 {
     bool lacks = self->link.lacks_v2;
     if (!atomic_exchange(&self->watcher->follow->lacks_v2, lacks) && lacks)
-        LOGE("the archive lacks data", LOG_STR("error", LINK_LACKS_V2));
+        LOGE("the archive lacks data", LOG_STR("error", LINK_LACKS_V2), LOG_PROBLEM("v2-backup"));
 }
 
 static err tick(struct watch *self, bool asks_auth)

@@ -10,6 +10,24 @@ static const char *const level_names[] = {[FINDING_OK] = "ok",
                                           [FINDING_WARN] = "warn",
                                           [FINDING_FAIL] = "fail"};
 
+/* A rule's name is the identifier of its problem, unless members report that by another name. */
+static const struct {
+    const char *rule, *problem;
+} aliases[] = {
+    {"clock-offset", "clock"},     {"clock-sync", "clock"},    {"closed", "tls"},
+    {"guard", "security-setting"}, {"history", "split-brain"}, {"origin", "split-brain"},
+    {"mute", "unreachable"},       {"no-name", "unreachable"}, {"no-route", "unreachable"},
+    {"refused", "unreachable"},    {"silent", "unreachable"},
+};
+
+static const char *problem_of(const struct finding *finding)
+{
+    for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++)
+        if (strcmp(aliases[i].rule, finding->rule) == 0)
+            return aliases[i].problem;
+    return finding->rule;
+}
+
 /* Control codes, line separators, and the marks that change the direction of writing. */
 static bool is_obeyed(uint32_t rune)
 {
@@ -47,11 +65,18 @@ void findings_add(struct findings *self, struct finding finding)
         self->items = ARENA_ARRAY(self->arena, struct finding *, FINDINGS_MAX);
     if (self->count == FINDINGS_MAX) {
         struct finding *last = self->items[FINDINGS_MAX - 1];
-        *last = (struct finding){finding.level > last->level ? finding.level : last->level, "more",
-                                 "doctor", "further findings are left out", ""};
+        *last = (struct finding){finding.level > last->level ? finding.level : last->level,
+                                 "more",
+                                 "doctor",
+                                 "further findings are left out",
+                                 "",
+                                 ""};
         return;
     }
     finding.rule = findings_tame(self->arena, finding.rule);
+    finding.problem = finding.level < FINDING_WARN
+                          ? ""
+                          : findings_tame(self->arena, finding.problem ?: problem_of(&finding));
     finding.subject = findings_tame(self->arena, finding.subject);
     finding.text = findings_tame(self->arena, finding.text);
     finding.remedy = findings_tame(self->arena, finding.remedy);
@@ -73,8 +98,11 @@ err findings_put_text(const struct findings *self, struct buf *out)
 {
     for (size_t i = 0; i < self->count; i++) {
         const struct finding *finding = self->items[i];
-        TRY(buf_printf(out, "%-4s  %s  %s%s%s\n", level_names[finding->level], finding->subject,
+        TRY(buf_printf(out, "%-4s  %s  %s%s%s", level_names[finding->level], finding->subject,
                        finding->text, finding->remedy[0] ? ". " : "", finding->remedy));
+        if (finding->problem[0])
+            TRY(buf_printf(out, " [%s]", finding->problem));
+        TRY(buf_printf(out, "\n"));
     }
     return OK;
 }
@@ -96,6 +124,8 @@ err findings_put_json(const struct findings *self, struct buf *out)
         TRY(put_field(out, ",\"subject\":", finding->subject));
         TRY(put_field(out, ",\"text\":", finding->text));
         TRY(put_field(out, ",\"remedy\":", finding->remedy));
+        if (finding->problem[0])
+            TRY(put_field(out, ",\"problem\":", finding->problem));
         TRY(buf_printf(out, "}"));
     }
     return buf_printf(out, "]}\n");

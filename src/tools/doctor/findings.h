@@ -14,10 +14,12 @@ enum finding_level {
 
 struct finding {
     enum finding_level level;
-    const char *rule; /* for scripts, which rely on it; docs/operating/doctor.md lists them */
+    const char *rule; /* for scripts, which rely on it */
     const char *subject;
     const char *text;
     const char *remedy; /* NULL: none */
+    const char
+        *problem; /* its identifier (base/log.h); NULL: findings_add derives it from the rule */
 };
 
 struct findings {
@@ -38,6 +40,6 @@ bool findings_have_failure(const struct findings *self);
 
 /* One line each. Fails: ERR_LIMIT. */
 MUST err findings_put_text(const struct findings *self, struct buf *out);
-/* {"failed":false,"findings":[{"level":…,"rule":…,"subject":…,"text":…,"remedy":…},…]} and a
- * newline. Fails: ERR_LIMIT. */
+/* {"failed":false,"findings":[{"level":…,"rule":…,"subject":…,"text":…,"remedy":…,
+ * "problem":…},…]} and a newline. Only warnings and failures have a problem. Fails: ERR_LIMIT. */
 MUST err findings_put_json(const struct findings *self, struct buf *out);

@@ -193,7 +193,7 @@ static void take_notices(struct host *self)
         const struct config_notice *notice = &self->config.notices[i];
         if (notice->key && strcmp(notice->key, "environment-variable") == 0)
             host_say(self, FINDING_WARN, "notice", /* its value may be a password */
-                     TEXT(self, "%.*s is no setting, and has no effect",
+                     TEXT(self, "%.*s is not a known setting, and has no effect",
                           (int)strcspn(notice->value, "="), notice->value),
                      NULL);
         else if (notice->key && strcmp(notice->key, "error") == 0)

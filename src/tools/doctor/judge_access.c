@@ -99,10 +99,10 @@ static void judge_peer_port(const struct review *self, const Doctorpb__Chart *ch
         demands_certificate(chart, PEERS) &&
         chart->peer_access->authorities == chart->client_access->authorities &&
         !chart->peer_access->allowed_names)
-        review_say(
-            self, FINDING_WARN, "open-peer-port", chart->name,
-            "has users, but a client's certificate also opens the peer port, which knows none",
-            "Give the members an authority of their own, or set --peer-cert-allowed-cn.");
+        review_say(self, FINDING_WARN, "open-peer-port", chart->name,
+                   "has users, but a client's certificate also opens the peer port, which checks "
+                   "no permissions",
+                   "Give the members an authority of their own, or set --peer-cert-allowed-cn.");
 }
 
 /* At etcd a stranger can make itself the v3 root. Earlier releases show it the v2 keys. */

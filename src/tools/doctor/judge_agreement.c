@@ -13,13 +13,13 @@ static const struct {
     enum finding_level level;
     const char *harm;
 } harms[] = {
-    {"heartbeat-interval", FINDING_WARN, "a member may give up a sound leader"},
-    {"election-timeout", FINDING_WARN, "a member may give up a sound leader"},
+    {"heartbeat-interval", FINDING_WARN, "there may be needless elections"},
+    {"election-timeout", FINDING_WARN, "there may be needless elections"},
     {"quota-backend-bytes", FINDING_WARN, "the smallest quota stops all writes"},
     {"max-request-bytes", FINDING_WARN, "a request may pass at one member and fail at another"},
     {"max-txn-ops", FINDING_WARN, "a request may pass at one member and fail at another"},
     {"max-learners", FINDING_FAIL, "the members may disagree on a new learner"},
-    {"auto-compaction-retention", FINDING_WARN, "the history depends on who leads"},
+    {"auto-compaction-retention", FINDING_WARN, "the retention changes with the leader"},
     {"auth-token", FINDING_FAIL, "a login at one member is not valid at another"},
     {"client-cert-auth", FINDING_WARN, "a certificate names a user only at some members"},
 };
@@ -128,7 +128,7 @@ static void judge_other_cluster(const struct review *self, const Doctorpb__Chart
                                 const Doctorpb__Chart *most)
 {
     const char *cause = chart->has_data ? "its data directory comes from another first start"
-                                        : "that cluster was founded with other settings";
+                                        : "that cluster was bootstrapped with other settings";
     const char *remedy = "Check --data-dir.";
     if (differ(chart->token_fingerprint, most->token_fingerprint)) {
         cause = "--initial-cluster-token differs";
@@ -147,7 +147,7 @@ static void judge_other_cluster(const struct review *self, const Doctorpb__Chart
                       self->host ? "" : "Check --endpoints first. ", remedy, chart->name);
     review_say(self, FINDING_FAIL, "cluster-id", chart->name,
                TEXT(self, "%s another cluster than %s: %s",
-                    chart->has_data ? "belongs to" : "would found", most->name, cause),
+                    chart->has_data ? "belongs to" : "would bootstrap", most->name, cause),
                remedy);
 }
 

@@ -76,7 +76,7 @@ static void judge_syncs(const struct review *self, const Doctorpb__Chart *chart)
                    TEXT(self, "%" PRIu64 " of %" PRIu64 " syncs took over %" PRIu32 " ms%s",
                         syncs->slow_count, syncs->count, syncs->slow_ms,
                         chart_runs(chart) ? " since it started" : ""),
-                   "Give the log an SSD that nothing else keeps busy.");
+                   "Move other work off the disk, or give the WAL its own SSD.");
 }
 
 const char *judge_disk(const struct review *self)

@@ -40,11 +40,11 @@ static inline void review_say(const struct review *self, enum finding_level leve
 
 static inline void review_say_problem(const struct review *self, const Doctorpb__Problem *problem)
 {
-    review_say(self,
-               problem->severity == DOCTORPB__PROBLEM__SEVERITY__WARNING ? FINDING_WARN
-                                                                         : FINDING_FAIL,
-               problem->rule, problem->name[0] ? problem->name : "cluster", problem->text,
-               problem->remedy);
+    bool is_warning = problem->severity == DOCTORPB__PROBLEM__SEVERITY__WARNING;
+    findings_add(self->out,
+                 (struct finding){is_warning ? FINDING_WARN : FINDING_FAIL, problem->rule,
+                                  problem->name[0] ? problem->name : "cluster", problem->text,
+                                  problem->remedy, problem->kind});
 }
 
 /* Appends to a list such as "etcd1, etcd2", which begins as NULL. */

@@ -185,7 +185,7 @@ static struct finding describe(const struct review *self, const struct fault *fa
     case DOCTORPB__OUTCOME__STRANGER:
         return (struct finding){
             .rule = "stranger",
-            .text = TEXT(self, "is no member's peer port: %s", link->detail),
+            .text = TEXT(self, "is not an etcd peer port: %s", link->detail),
             .remedy = "Check the URL's scheme and port; clients have another port than members."};
     case DOCTORPB__OUTCOME__DENIED:
         return (struct finding){
@@ -196,7 +196,7 @@ static struct finding describe(const struct review *self, const struct fault *fa
     case DOCTORPB__OUTCOME__STARTING:
         return (struct finding){
             .rule = "starting",
-            .text = "answers that it is no member yet",
+            .text = "is starting, and has not joined a cluster yet",
             .remedy = TEXT(
                 self, "Check the URL's port, or read in the log of %s what it waits for.", host)};
     case DOCTORPB__OUTCOME__OPEN:
@@ -389,8 +389,8 @@ static void judge_own_ports(const struct review *self, const struct host_facts *
     if (!host->busy_port && host->planned && host->planned->has_data && !host->running &&
         !host->is_log_locked)
         review_say(self, host->has_waited ? FINDING_WARN : FINDING_FAIL, "stopped", host->name,
-                   "has data, and does not run",
-                   should_start ? "Start it. If it ends again, `journalctl -u etcd` says why."
+                   "has data, but is not running",
+                   should_start ? "Start it. If it exits again, `journalctl -u etcd` says why."
                                 : "Correct the other failures before you start it.");
 }
 

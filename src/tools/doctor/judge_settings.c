@@ -10,7 +10,8 @@ static void judge_host(const struct review *self, const struct host_facts *host)
     judge_start(self);
     if (host->uninvited)
         review_say(self, FINDING_WARN, "uninvited", host->name,
-                   TEXT(self, "%s takes it for a member, and is not in its list", host->uninvited),
+                   TEXT(self, "%s lists it as a member, but is missing from its member list",
+                        host->uninvited),
                    "Set the same --initial-cluster on all members.");
     if (host->uncertified_url)
         review_say(self, FINDING_WARN, "certificate-name", host->name,
@@ -47,12 +48,12 @@ static void judge_advertised(const struct review *self, const Doctorpb__Chart *c
         return;
     if (!chart_urls_leave_host(chart->peer_urls, chart->n_peer_urls))
         review_say(self, FINDING_FAIL, "advertised", chart->name,
-                   TEXT(self, "tells members to dial %s, which leads each to its own host",
+                   TEXT(self, "tells members to dial %s, which other hosts cannot use",
                         chart->peer_urls[0]),
                    "Put this host's address into --initial-advertise-peer-urls.");
     if (!chart_urls_leave_host(chart->client_urls, chart->n_client_urls))
         review_say(self, FINDING_WARN, "advertised", chart->name,
-                   TEXT(self, "tells clients to dial %s, which leads each to its own host",
+                   TEXT(self, "tells clients to dial %s, which other hosts cannot use",
                         chart->client_urls[0]),
                    "Put this host's address into --advertise-client-urls.");
 }

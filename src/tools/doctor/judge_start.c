@@ -61,7 +61,8 @@ void judge_owner(const struct review *self)
     if (host->blocked_path)
         review_say(self, FINDING_FAIL, "owner", host->name,
                    TEXT(self, "the user %s cannot write %s", host->user, host->blocked_path),
-                   "Give the data directory and all in it to that user, on a writable disk.");
+                   "Give the data directory to that user with `chown -R`, and check that its disk "
+                   "is writable.");
 }
 
 /* Old connections outlive a certificate, and etcd 3.3 accepts certificates that we refuse. */

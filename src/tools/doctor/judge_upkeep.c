@@ -57,8 +57,9 @@ static void judge_tolerance(const struct review *self)
                                        .troubles = troubles_of_voter(self, authority, member)};
     }
     if (cluster.count && health_margin(&cluster, NOT_HEALTHY, 0) < 0)
-        review_say(self, FINDING_FAIL, "tolerance", "cluster", "the healthy voters are no majority",
-                   "Take a snapshot at a healthy member, and stop none.");
+        review_say(self, FINDING_FAIL, "tolerance", "cluster",
+                   "too few voters are healthy for a quorum",
+                   "Take a snapshot at a healthy member, and do not stop any member.");
 }
 
 /* All members without a leader share one line. */

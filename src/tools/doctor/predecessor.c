@@ -289,12 +289,11 @@ static void compare_versions(struct host *host, const struct predecessor *old)
     struct cluster_version max = {0};
     (void)config_version_max(config, &max).code;
     if (is_etcd_until(old, ETCD_VERSION_MINOR - 1) && !max.major)
-        host_say(
-            host, FINDING_WARN, "change",
-            TEXT("once all members have moved, the way back to %s stops the cluster", old->name),
-            TEXT("%s3.%u keeps a rolling way back.",
-                 config->from_file ? "cluster-version-max: " : "ETCD_CLUSTER_VERSION_MAX=",
-                 (unsigned)old->etcd.minor));
+        host_say(host, FINDING_WARN, "change",
+                 TEXT("once all members have moved, a rollback to %s needs downtime", old->name),
+                 TEXT("%s3.%u keeps a rolling rollback possible.",
+                      config->from_file ? "cluster-version-max: " : "ETCD_CLUSTER_VERSION_MAX=",
+                      (unsigned)old->etcd.minor));
     if (!is_etcd_until(old, 3))
         return;
     if (!config->is_set[CONFIG_enable_v2] && (max.minor == 4 || max.minor == 5))

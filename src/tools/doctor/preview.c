@@ -73,7 +73,7 @@ static void check_takeover(struct host *host, const struct import *import)
     uint64_t have = disk.free_bytes;
     if (have < need)
         host_say(host, FINDING_FAIL, "disk-room",
-                 TEXT("taking over %s needs %" PRIu64 " MiB of free disk room; there are %" PRIu64
+                 TEXT("taking over %s needs %" PRIu64 " MiB of free disk space; there are %" PRIu64
                       " MiB",
                       host->config.data_dir, need >> 20, have >> 20),
                  "Free some space.");
@@ -120,7 +120,7 @@ static const char *report(struct host *host, const struct observation *seen)
         if ((seen->facts.flags & FACT_OTHER_CLUSTER) && seen->listed_id)
             host_say(
                 host, FINDING_FAIL, seen->facts.peers == PEERS_KNOWN ? "lost-data" : "join",
-                "is listed in a running cluster, and would found a new one",
+                "is listed in a running cluster, and would bootstrap a new one",
                 "Check --data-dir. If it was just added, set --initial-cluster-state to existing.");
         return TEXT("would bootstrap a new cluster, because %s holds no data", dir);
     case START_JOIN:

@@ -69,7 +69,7 @@ def retention():
         assert first_revision_after() == 6
     clock.set(clock_ns=490 * DAY_NS)
     for flags, status in ([], 1), (["--max-age=26h"], 1), (["--max-age=0"], 0):
-        assert "is its follower running" in archive.run("verify", *flags, status=status).stderr
+        assert "is its archiver running" in archive.run("verify", *flags, status=status).stderr
 
 
 def minutes_in_force_stay():
@@ -155,7 +155,7 @@ def a_start_without_the_mount():
         follower.stop()
         follower = archive.follow(cluster.endpoints(), "--state-dir", known)  # no folder
         archived_put(follower, client)
-        follower.wait_for_log("cannot remember")
+        follower.wait_for_log("cannot save the archive's ID")
         follower.stop()
 
 

@@ -35,7 +35,7 @@ def check(cluster, member):
         leave_free(member, 70)
         rot.flip(*rot.value_at(member, revision))
         wait_for(lambda: error_of(client.get, b"0"), "a read finds the damage")
-    member.wait_for_log("no room for a second store")
+    member.wait_for_log("lacks the space for a second store")
     leave_free(member, 155)
     member.wait_for_log("replaced the damaged store")
     wait_same(cluster.members)

@@ -477,7 +477,7 @@ def a_member_without_room_for_a_successor_serves_on():
                 old_id = Client(sick).member_id()
                 disk.fill(5)
                 os.unlink(segments(sick)[-1])
-                sick.wait_for_log("cannot be replaced yet, and serves on", "no room")
+                sick.wait_for_log("cannot be replaced yet, and keeps serving", "lacks the space")
                 put(sick, b"goes", b"on")
                 disk.empty()
                 wait_new_id(sick, old_id)

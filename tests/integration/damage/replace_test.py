@@ -107,7 +107,7 @@ def a_running_leader_serves_on_until_it_can_be_spared():
         away.stop()
         sick.wait_for_log("peer became inactive")
         os.unlink(segments(sick)[-1])
-        sick.wait_for_log("cannot be replaced yet, and serves on", "no majority")
+        sick.wait_for_log("cannot be replaced yet, and keeps serving", "no quorum")
         load.wait_more()
         away.start()
         wait_replaced(sick, old_id)
@@ -126,7 +126,7 @@ def two_running_members_leave_one_after_the_other():
             member.wait_for_log("peer became inactive")
             os.unlink(segments(member)[-1])
         for member in sick:
-            member.wait_for_log("cannot be replaced yet, and serves on", "no majority")
+            member.wait_for_log("cannot be replaced yet, and keeps serving", "no quorum")
         # An unfinished call makes a stop last, and the member stays connected meanwhile.
         calls = [socket.create_connection(member.client.rsplit(":", 1)) for member in sick]
         for call in calls:
@@ -154,7 +154,7 @@ def two_of_three_are_emptied():
             member.wait_for_log(WAITS, "m0 does not say whether the cluster has run before")
         survivor.start()
         for member in lost:
-            member.wait_for_log(WAITS, "no majority")
+            member.wait_for_log(WAITS, "no quorum")
             assert not is_ready(member) and not os.path.exists(member.dir)
         assert listed(survivor) == before
         assert Client(survivor).get(b"k", serializable=True).kvs
@@ -207,7 +207,7 @@ def it_waits_for_a_learners_place():
         shutil.rmtree(lost.dir + "/member/store")
         path, = glob.glob(lost.dir + ".wal/*.wal")
         rot.flip(path, 30)
-        lost.start().wait_for_log(WAITS, "no place for another learner")
+        lost.start().wait_for_log(WAITS, "its limit of learners")
         assert id_at(first, lost) == old_id and os.path.exists(path)
         membership.remove(cluster, first, learner)
         wait_replaced(lost, old_id)
@@ -269,7 +269,7 @@ def an_idle_guard_is_no_certificate():
         write_precious(cluster)
         login = membership.enable_users(sick)
         os.unlink(segments(sick)[-1])
-        assert "serves on" in sick.wait_for_log("no verified peer certificate")
+        assert "keeps serving" in sick.wait_for_log("no verified peer certificate")
         assert "precious" in membership.ctl(sick, login, "get", "k")[1]
 
 

@@ -70,7 +70,7 @@ def checks_that_would_not_be_made():
             flag = "--" + name.replace("_", "-")
             if name.endswith("trusted_ca_file"):  # a leftover, which promises nothing
                 with Server([], **{name: value}) as server:
-                    server.wait_line("no URL is https", flag)
+                    server.wait_line("no https listener", flag)
             else:
                 has(refusal(Server([], **{name: value})), flag, "has no https URL")
             has(refusal(Server(secure, **{name: value, side + "auto_tls": "true"})), flag, "verifies nobody")

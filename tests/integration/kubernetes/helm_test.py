@@ -556,7 +556,7 @@ def runs_the_manifests():
         assert release.voters()["etcd-2"] != before["etcd-2"]
         release.lose(0, 1)
         for number in (0, 1):
-            release.await_log(number, "no majority")
+            release.await_log(number, "have no quorum")
             assert not (release.volume(f"data-etcd-{number}") / "data/member/wal").exists()
 
 

@@ -114,7 +114,7 @@ def beside_a_damaged_log():
         refused(first, "m2: it has damaged files", "member", "can-stop", "m1")
         second.stop()
         wait_for(lambda: first.metric("coracle_failure_tolerance") == -1, "one member is healthy")
-        refused(first, "the healthy voters are no majority", "doctor")
+        refused(first, "too few voters are healthy for a quorum", "doctor")
 
 
 if __name__ == "__main__":

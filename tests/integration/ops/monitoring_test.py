@@ -68,7 +68,7 @@ def check_with_promtool(work):
 
 
 def main():
-    assert ALERTS == set(re.findall(r"^\| `(Etcd\w+)`", MANUAL, re.M))
+    assert ALERTS == set(re.findall(r"^- Alert: `(\w+)`", (ROOT / "docs/reference/problems.md").read_text(), re.M))
     cluster = Cluster(ETCD, 2)
     member, peer = cluster.members
     add_tls_listener(member)

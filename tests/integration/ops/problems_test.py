@@ -33,12 +33,12 @@ from listeners import AUTHORITY, add_tls_listener, certificate, visit
 from ops_common import BIN, BUILD, ETCD, ROOT, ctl, run
 
 LIBRARY = str(BUILD / "tests/harness/disk_fault.so")
-MANUAL = (ROOT / "docs/operating/monitoring.md").read_text()
+MANUAL = (ROOT / "docs/reference/problems.md").read_text()
 TABLE = {kind: (severity, healthy == "yes") for kind, severity, healthy in
-         re.findall(r"^\| `([a-z-]+)` \| (warning|critical) \| (yes|no) \|", MANUAL, re.M)}
+         re.findall(r"^## (.+)\n(?:(?!## ).*\n)*- Members list it as: (\w+); counts as healthy: (\w+)", MANUAL, re.M)}
 # The doctor dials all members itself, and so says more of these: (level, rule, part of its line).
 DOCTORS_WORDS = {"unreachable": ("fail", "refused", ""), "clock": ("warn", "clock-offset", ""),
-                 "split-brain": ("fail", "history", "Empty no member"), "no-leader": ("fail", "no-leader", "")}
+                 "split-brain": ("fail", "history", "Do not wipe any member"), "no-leader": ("fail", "no-leader", "")}
 PAGES_WORDS = {"no-leader": "No quorum This member has no leader"}
 found = set()
 page_lock = threading.Lock()
@@ -68,7 +68,7 @@ def finds(page, kind, asked, sick, is_ready=False):
         done = etcdctl(asked, "doctor", "-w", "json")
         return Report(done.returncode, done.stdout, done.stderr)
     line = DOCTORS_WORDS.get(kind) or ("fail" if severity == "critical" else "warn", problem["rule"], text)
-    wait_for(lambda: doctor().has(*line, name or "cluster"), lambda: f"{line} in {doctor()}")
+    wait_for(lambda: doctor().has(*line, name or "cluster", f"[{kind}]"), lambda: f"{line} in {doctor()}")
 
     wait_for(lambda: f'"kind":"{kind}"' in rot.page(asked, "/status/data")[1], f"the page is given {kind}")
     if page:
@@ -76,6 +76,7 @@ def finds(page, kind, asked, sick, is_ready=False):
             page.driver.get(f"http://{asked.client}/status/")
             page.shows(PAGES_WORDS.get(kind) or f"(?i){re.escape(text)}.* What to do .*" +
                        re.escape(problem["remedy"].replace("`", "")))
+            page.shows(re.escape(f"[{kind}]"))
             assert "No alarms" not in page.text()
 
     if sick and len(asked.cluster.members) == 3:

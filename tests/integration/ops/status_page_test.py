@@ -85,7 +85,7 @@ def check_devices(page):
 def check_sick_peer(page, cluster):
     first, _, third = cluster.members
     third.fault.set(stall=WRITE | SYNC)
-    page.shows(f"Needs attention {third.name}: has a disk that does not answer. The cluster cannot afford to lose a member",
+    page.shows(rf"Needs attention {third.name}: has a disk that does not answer. \[disk-stalled] The cluster cannot afford to lose a member",
                lambda: ctl(first, "put", "key", "v", status=None))
     third.fault.clear()
     page.shows("Healthy No alarms. The cluster can lose 1 member")
@@ -107,7 +107,7 @@ def check_sign_in(page, member):
 def check_failures(page, cluster):
     first, second, third = cluster.members
     third.stop()
-    page.shows(f"Needs attention {third.name}: is unreachable. The cluster cannot afford")
+    page.shows(rf"Needs attention {third.name}: is unreachable. \[unreachable] The cluster cannot afford")
     page.shows("Failing The alarm NOSPACE is raised", lambda: as_root(first, "put", "key", input="x" * 10**6, status=None))
     page.go("events?kind=alarm")
     page.shows("Alarm The alarm NOSPACE is raised")

@@ -25,7 +25,7 @@ def flagged_peers(member):
 
 def doctor_finds_histories(member):
     done = etcdctl(ETCDCTL, member, "doctor", "-w", "json", status=None)
-    return Report(done.returncode, done.stdout, done.stderr).has("fail", "history", "Empty no member")
+    return Report(done.returncode, done.stdout, done.stderr).has("fail", "history", "Do not wipe any member")
 
 
 def majority_loses_data(cluster, lose):
@@ -40,7 +40,7 @@ def majority_loses_data(cluster, lose):
     wait_same(others)
     good.start()
     for member in cluster.members:
-        member.wait_for_log(OTHER_HISTORY, "Empty no member")
+        member.wait_for_log(OTHER_HISTORY, "Do not wipe any member")
     wait_for(lambda: [flagged_peers(member) for member in cluster.members] == [2, 1, 1], "the metrics say so")
     wait_for(lambda: doctor_finds_histories(others[0]), "the doctor says so")
     assert not good.healthy() and write(others[0], 1) == other_revision + 1

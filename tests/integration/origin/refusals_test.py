@@ -55,7 +55,7 @@ def lost_and_damaged_files():
         for path in segments[-1:] + glob.glob(member.dir + "/member/store/*/*.checkpoint"):
             os.unlink(path)
         flip(os.path.dirname(segments[0]) + "/origin", 3)
-        member.start().wait_for_log("file origin is damaged")
+        member.start().wait_for_log("origin file is corrupt")
         member.wait_healthy()
         assert shown(member)[0] == revision and origin_of(member) == "an empty store"
 

@@ -9,7 +9,7 @@ from harness.tls_rig import CA, PATIENCE_S, SERVER, USER, Https, Server, has, ma
 from harness.waiting import wait_for
 
 STALE = 'coracle_tls_files_stale{side="client"}'
-KEPT = "the old one stays in force"
+KEPT = "still using the old one"
 PUT = ("/v3/kv/put", '{"key":"aw==","value":"dg=="}')
 
 

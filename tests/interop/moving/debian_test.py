@@ -113,7 +113,7 @@ def obstacles(host):
         code, out, error = host.try_sh(INSTALL)
         assert code and text in out + error, out + error
         assert host.main_pid() == pid and "coracle" not in host.sh("dpkg-divert --list; ls /var/lib")
-    refused("MiB of free disk room")
+    refused("MiB of free disk space")
     host.sh("mount -o remount,size=1g /var/lib/etcd")
     host.write("/etc/default/etcd", 'DAEMON_ARGS="--debug --experimental-enable-v2v3=/v2"\n')
     refused("for experimental-enable-v2v3: the v2 API is not served")

@@ -40,7 +40,8 @@ export function eventList(report, events) {
     html("div", {},
       html("span", {class: "message"}, visible(event.message.replace(/^./, first => first.toUpperCase()))), " ",
       html("span", {class: "details"},
-        event.details.filter(d => d.value && !KNOWN_ANYWAY.includes(d.key)).map(d => detail(report, d)))))));
+        event.details.filter(d => d.value && !KNOWN_ANYWAY.includes(d.key)).map(d => detail(report, d)),
+        event.problem && html("span", {class: "quiet"}, `[${event.problem}]`))))));
 }
 
 export function open({parameters: {kind = ""}, signal}) {

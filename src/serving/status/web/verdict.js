@@ -18,7 +18,7 @@ export const noQuorum = (...sentences) => ({tone: "bad", title: "No quorum", sen
 export const noAnswer = message => ({tone: "bad", title: "No answer", sentences: [`${message}. The page keeps trying.`]});
 
 const capital = text => text[0].toUpperCase() + text.slice(1);
-const sentenceOf = ({name, text}) => name ? [visible(name), `: ${text}.`] : `${capital(text)}.`;
+const sentenceOf = ({name, text, kind}) => name ? [visible(name), `: ${text}. [${kind}]`] : `${capital(text)}. [${kind}]`;
 
 function remediesOf(problems) {
   const steps = [...new Set(problems.map(p => p.remedy))].map(text => text.split("`").map((part, i) => i % 2 ? code(part) : part));
@@ -38,7 +38,7 @@ function leaderless(members, sentences) {
   const voters = members.filter(m => !m.learner);
   const reached = voters.filter(m => m.reachable).length, needed = Math.floor(voters.length / 2) + 1;
   const effect = "This member has no leader. It serves no writes, and its keys may be out of date.";
-  const tally = `It reaches ${reached} of ${plural(voters.length, "voter")}, and a leader needs ${needed}.`;
+  const tally = `It reaches ${reached} of ${plural(voters.length, "voter")}, and a leader needs ${needed}. [no-leader]`;
   if (reached < needed) return noQuorum(`${effect} ${tally}`, ...sentences);
   const advice = ["An election should end within seconds. If it does not, run ", code("etcd doctor"), " on the hosts."];
   return {tone: "bad", title: "No leader", sentences: [`${effect} ${tally}`, ...sentences, advice]};

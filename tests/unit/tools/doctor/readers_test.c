@@ -104,14 +104,15 @@ static void findings_stay_text(void **state)
         findings_add(&findings, (struct finding){FINDING_FAIL, "tls", "a → b",
                                                  "\"\x1b\n\xff\xc2\x9b", "Act."});
     assert_true(err_ok(findings_put_text(&findings, &text)));
-    assert_string_equal((const char *)text.data, "ok    disk  fast\nfail  a → b  \"????. Act.\n");
+    assert_string_equal((const char *)text.data,
+                        "ok    disk  fast\nfail  a → b  \"????. Act. [tls]\n");
     assert_true(err_ok(findings_put_json(&findings, &json)));
     assert_string_equal(
         (const char *)json.data,
         "{\"failed\":true,\"findings\":[{\"level\":\"ok\",\"rule\":\"disk\","
         "\"subject\":\"disk\",\"text\":\"fast\",\"remedy\":\"\"},{\"level\":\"fail\","
         "\"rule\":\"tls\",\"subject\":\"a → b\",\"text\":\"\\\"????\","
-        "\"remedy\":\"Act.\"}]}\n");
+        "\"remedy\":\"Act.\",\"problem\":\"tls\"}]}\n");
 }
 
 static void a_failure_counts_beyond_the_last_line(void **state)
