@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from markup import C_STRING, ROOT, c_text
 
 ALERTS = ROOT / "packaging/monitoring/alerts.yml"
+ALIASES = ROOT / "src/tools/doctor/findings.c"
 RUNBOOK = "file:///usr/share/doc/coracle/docs/reference/problems.md#"
 # These lines are etcdctl's stderr, which stays as etcd's.
 EXEMPT = ROOT / "src/tools/tool/ctl.c"
@@ -48,7 +49,7 @@ class Survey:
         self.reports: dict[str, set[tuple[str, str]]] = defaultdict(set)
         self.faults: list[str] = []
         self.texts: list[str] = []
-        self.aliases = dict(re.findall(r'\{"([\w-]+)", +"([\w-]+)"\}', (ROOT / "src/tools/doctor/findings.c").read_text()))
+        self.aliases = dict(re.findall(r'\{"([\w-]+)", +"([\w-]+)"\}', ALIASES.read_text()))
         for path in [*ROOT.glob("src/**/*.[ch]"), ALERTS, *further]:
             source = path.read_text()
             if path.suffix == ".yml":

@@ -12,6 +12,7 @@
 #include "observe/audit_log.h"
 #include "server/member.h"
 #include "server/process_exit.h"
+#include "server/supervisor.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,6 +84,11 @@ static void log_first_lines(const struct config *config, int argc, char **argv)
 /* What a configuration that cannot be used ends with: its line and its exit code. */
 static int refuse(const struct config *config, enum config_outcome outcome, const char *reason)
 {
+    /* Unlike the journal, the status is open to every local user. */
+    bool may_quote_secret = strcasestr(reason, "password");
+    supervisor_exiting(PROBLEM_ID("start"),
+                       may_quote_secret ? "a password's setting is invalid; see the log" : reason,
+                       NULL);
     if (outcome == CONFIG_USAGE) {
         (void)fprintf(stderr, "%s\n", reason);
         print_usage(stderr);
@@ -106,6 +112,10 @@ static int run_member(struct config *config)
     if (e.code) {
         LOGF("cannot open the audit log", LOG_STR("path", config->audit_log), LOG_ERR(e),
              LOG_PROBLEM("audit-log"));
+        supervisor_exiting(PROBLEM_ID("audit-log"),
+                           arena_printf(&config->arena, "cannot open --audit-log=%s: %s",
+                                        config->audit_log, err_text(e)),
+                           NULL);
         return -1;
     }
     int result = member_run(config);

@@ -7,6 +7,7 @@
 #include <netdb.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define NAME_WAIT_MS  30000
 #define NAME_RETRY_MS 1000
@@ -273,6 +274,37 @@ static err check_urls(struct arena *arena, const struct cluster_member *member,
     return OK;
 }
 
+static bool is_on_this_host(const struct url *url)
+{
+    struct io_address address;
+    if (!url->port || io_lookup_first(url->host, 0, &address).code)
+        return false;
+    int fd = socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return false;
+    bool is_here = bind(fd, (const struct sockaddr *)&address.storage, address.len) == 0;
+    (void)close(fd);
+    return is_here;
+}
+
+/* If the peer URL is this host's and is listed under another name, the likeliest mistake is a
+ * copied --name. etcd's text blames the URL. */
+static const char *blame_name(struct arena *arena, const struct cluster_list *self,
+                              const struct config *config, const char *reason)
+{
+    const struct url *url = config->advertise_peer_urls.items;
+    for (size_t i = 0; i < self->count && config->advertise_peer_urls.count; i++) {
+        const char *name = self->members[i].name;
+        if (name[0] && strcmp(name, config->name) != 0 &&
+            has_address(arena, &self->members[i].peer_urls, url) && is_on_this_host(url))
+            return arena_printf(arena,
+                                "--name (ETCD_NAME) is %s, but --initial-cluster calls this host "
+                                "%s; set the name to %s. If the name is right: %s",
+                                config->name, name, name, reason);
+    }
+    return reason;
+}
+
 err cluster_list_check(struct arena *arena, const struct cluster_list *self,
                        const struct config *config, bool must_match, const char **ret_reason)
 {
@@ -289,7 +321,10 @@ err cluster_list_check(struct arena *arena, const struct cluster_list *self,
                                    cluster_list_text(arena, self));
         return ERR_USAGE;
     }
-    if (must_match)
-        TRY(check_urls(arena, own, config, ret_reason));
-    return check_client_urls(arena, self, own, config, ret_reason);
+    err e = must_match ? check_urls(arena, own, config, ret_reason) : OK;
+    if (err_ok(e))
+        e = check_client_urls(arena, self, own, config, ret_reason);
+    if (e.code)
+        *ret_reason = blame_name(arena, self, config, *ret_reason);
+    return e;
 }

@@ -96,17 +96,36 @@ static err verify_timing(struct config *self, const char **ret_reason)
     return OK;
 }
 
-static err verify_upkeep(const struct config *self, const char **ret_reason)
+static const char *text_of_duration(struct config *self, int64_t ns)
+{
+    char text[DURATION_TEXT_MAX];
+    return arena_copy_str(&self->arena, bytes_of(text, duration_text(ns, text)));
+}
+
+static err verify_upkeep(struct config *self, const char **ret_reason)
 {
     if (config_auto_repair(self) == AUTO_REPAIR_OFF && strcmp(self->auto_repair, "off") != 0)
-        return refuse(ret_reason, "--auto-repair must be off, store or all");
+        return refuse(ret_reason,
+                      arena_printf(&self->arena,
+                                   "--auto-repair must be off, store or all (set to \"%s\")",
+                                   self->auto_repair));
     if (self->scrub_interval_ns != 0 && self->scrub_interval_ns < NS_PER_S)
-        return refuse(ret_reason, "--scrub-interval must be 0, or 1s or more");
+        return refuse(ret_reason,
+                      arena_printf(&self->arena,
+                                   "--scrub-interval must be 0, or 1s or more (set to %s)",
+                                   text_of_duration(self, self->scrub_interval_ns)));
     uint64_t percent = self->auto_compaction_at_quota;
     if (percent != 0 && (percent < 10 || percent > 95))
-        return refuse(ret_reason, "--auto-compaction-at-quota must be 0, or from 10 to 95");
+        return refuse(
+            ret_reason,
+            arena_printf(&self->arena,
+                         "--auto-compaction-at-quota must be 0, or from 10 to 95 (set to %llu)",
+                         (unsigned long long)percent));
     if (self->auto_compaction_keep_ns < 0)
-        return refuse(ret_reason, "--auto-compaction-keep must not be negative");
+        return refuse(ret_reason,
+                      arena_printf(&self->arena,
+                                   "--auto-compaction-keep must not be negative (set to %s)",
+                                   text_of_duration(self, self->auto_compaction_keep_ns)));
     return OK;
 }
 
@@ -126,18 +145,21 @@ static err verify_choices(struct config *self, const char **ret_reason)
         strcmp(self->auto_compaction_mode, "revision") != 0)
         return refuse(ret_reason, arena_printf(&self->arena, "unknown auto-compaction-mode \"%s\"",
                                                self->auto_compaction_mode));
-    if (self->compact_hash_check_ns <= 0) {
-        char text[DURATION_TEXT_MAX];
-        duration_text(self->compact_hash_check_ns, text);
-        return refuse(
-            ret_reason,
-            arena_printf(&self->arena, "--compact-hash-check-time must be >0 (set to %s)", text));
-    }
+    if (self->compact_hash_check_ns <= 0)
+        return refuse(ret_reason,
+                      arena_printf(&self->arena, "--compact-hash-check-time must be >0 (set to %s)",
+                                   text_of_duration(self, self->compact_hash_check_ns)));
     enum learner_role role;
     if (self->learner_role[0] && !err_ok(learner_role_parse(self->learner_role, &role)))
-        return refuse(ret_reason, "--learner-role must be wait, promote or replica");
+        return refuse(
+            ret_reason,
+            arena_printf(&self->arena,
+                         "--learner-role must be wait, promote or replica (set to \"%s\")",
+                         self->learner_role));
     if (strcmp(self->discovery_fallback, "exit") != 0)
-        return refuse(ret_reason, "--discovery-fallback must be exit");
+        return refuse(ret_reason, arena_printf(&self->arena,
+                                               "--discovery-fallback must be exit (set to \"%s\")",
+                                               self->discovery_fallback));
     const struct tls_settings tls = {.cipher_suites = self->cipher_suites.items,
                                      .min_version = self->tls_min_version,
                                      .max_version = self->tls_max_version};
@@ -370,13 +392,21 @@ err config_verify(struct config *self, const char **ret_reason)
     TRY(verify_upkeep(self, ret_reason));
     struct cluster_version max;
     if (self->cluster_version_max[0] && !err_ok(config_version_max(self, &max)))
-        return refuse(ret_reason, "--cluster-version-max must be 3.0 to 3.7");
+        return refuse(ret_reason,
+                      arena_printf(&self->arena,
+                                   "--cluster-version-max must be 3.0 to 3.7 (set to \"%s\")",
+                                   self->cluster_version_max));
     if (self->max_request_bytes == 0)
         return refuse(ret_reason, "--max-request-bytes must not be 0");
     if (self->max_learners < 0)
-        return refuse(ret_reason, "--max-learners must not be negative");
+        return refuse(ret_reason, arena_printf(&self->arena,
+                                               "--max-learners must not be negative (set to %lld)",
+                                               (long long)self->max_learners));
     if (self->client_threads < -1 || self->client_threads > CONFIG_CLIENT_THREADS_MAX)
-        return refuse(ret_reason, "--client-threads must be between 0 and 32, or -1");
+        return refuse(ret_reason,
+                      arena_printf(&self->arena,
+                                   "--client-threads must be between 0 and 32, or -1 (set to %lld)",
+                                   (long long)self->client_threads));
     add_defaults(self);
     return OK;
 }

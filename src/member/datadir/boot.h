@@ -56,6 +56,7 @@ struct boot {
     bool read_failed;           /* the system has refused a read */
     const char *cause;          /* of a wait, for people */
     const char *problem;        /* the identifier of a failed start; NULL: none in particular */
+    const char *remedy;         /* for a failed start whose reason is in etcd's words; or NULL */
     struct membership *initial; /* of --initial-cluster, or of the cluster that is joined */
     struct wal_log *log;
     struct wal_log_recovery log_recovery;

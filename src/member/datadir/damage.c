@@ -33,6 +33,8 @@ static bool damage_is_new(struct damages *self, const struct revlog_fault *fault
 const char *damage_way_out(const char *file, err e)
 {
     const char *suffix = file ? strrchr(file, '.') : NULL;
+    if (err_is(e, ERR_DISK_FULL))
+        return "free disk space, and start this member";
     if (!err_is(e, ERR_CORRUPT))
         return "repair the disk and start this member; if it refuses to start, replace it";
     if (suffix && strcmp(suffix, ".row") == 0)

@@ -173,7 +173,7 @@ err join_check_version(const struct survey *self, const struct membership *membe
 
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
 
-void join_advise(const struct survey *self, err e)
+const char *join_advise(const struct survey *self, err e)
 {
     for (size_t i = 0; i < self->count; i++)
         if (self->answers[i].error.code)
@@ -192,6 +192,7 @@ void join_advise(const struct survey *self, err e)
     LOGW("this member has no data, and cannot join its cluster",
          LOG_STR("data-dir", self->config->data_dir), LOG_STR("way-out", way_out),
          LOG_PROBLEM(err_is(e, ERR_EXISTS) ? "lost-data" : "join"));
+    return way_out;
 }
 
 err join_refuse_known(const struct survey *self, uint64_t id, const char **ret_reason)

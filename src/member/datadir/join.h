@@ -14,5 +14,6 @@ MUST err join_check_version(const struct survey *self, const struct membership *
                             uint64_t own_id);
 /* For an ID that has run, and has lost its votes and acknowledgements. Returns ERR_EXISTS. */
 MUST err join_refuse_known(const struct survey *self, uint64_t id, const char **ret_reason);
-/* Logs the remedy in a line of its own, because scripts match the reason, which is etcd's. */
-void join_advise(const struct survey *self, err e);
+/* Logs the remedy in a line of its own, because scripts match the reason, which is etcd's. Returns
+ * the remedy, a literal. */
+const char *join_advise(const struct survey *self, err e);

@@ -120,12 +120,11 @@ static struct boot_finding missing_log(struct observation *self)
                         "a log lies in %s, as after a restore without --wal-dir: move its "
                         "files to %s, or start without --wal-dir",
                         inside, boot->log_dir)
-                  : "set --wal-dir to the folder that this member last ran or was restored with, "
-                    "and check that its disk is mounted; if the log is lost, " REMEDY_REPLACE;
+                  : "check --wal-dir and its mount; if the log is lost, " REMEDY_REPLACE;
     return (struct boot_finding){is_inside ? ERR_MISMATCH : ERR_CORRUPT,
-                                 FORMAT("%s (the store is in %s, and %s holds no .wal file); %s",
+                                 FORMAT("%s (in %s); %s",
                                         wal_refusal_text(WAL_REFUSAL_STORE_WITHOUT_LOG),
-                                        boot->member_dir, boot->log_dir, remedy)};
+                                        boot->log_dir, remedy)};
 }
 
 static err check_host(struct observation *self, const struct membership *members)
@@ -502,7 +501,7 @@ err observation_explain(const struct observation *self, const char **ret_reason)
     if (self->facts.store == PART_INTACT && self->facts.log != PART_FOREIGN &&
         !err_is(self->cause.error, ERR_LOCKED))
         *ret_reason = FORMAT(
-            "%s. To make a snapshot of the store alone, run etcdutl snapshot "
+            "%s. To save the keys, run etcdutl snapshot "
             "salvage FILE --data-dir %s",
             *ret_reason, self->config->config->data_dir);
     return self->facts.peers == PEERS_UNLISTED ? ERR_MEMBER_NOT_FOUND : self->cause.error;

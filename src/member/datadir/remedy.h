@@ -13,13 +13,10 @@
 #define REMEDY_DIFFERS                                                                          \
     "Save a snapshot of the member that differs before you replace it: it may have the newest " \
     "data. `etcdctl endpoint status --cluster` shows how far each has come."
-/* For a member whose own files cannot be used any more. */
-#define REMEDY_REPLACE                                                                        \
-    "replace this member (etcdctl member replace NAME; start it with empty data and WAL "     \
-    "directories and --join); if the other members have no majority, start the one with the " \
-    "newest data once with --force-new-cluster (" REMEDY_FIND_NEWEST                          \
-    "), or restore a snapshot "                                                               \
-    "on all of them"
+/* For a member whose own files cannot be used any more. The command prints the next steps. */
+#define REMEDY_REPLACE                                                         \
+    "replace this member (etcdctl member replace NAME; without a quorum, see " \
+    "docs/operating/disaster-recovery.md)"
 /* For a member that was rolled back, and cannot catch up. */
 #define REMEDY_ROLLED_BACK                                                                     \
     "Start all other members. If one is gone for good, stop the rest, and start the one with " \

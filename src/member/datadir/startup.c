@@ -220,7 +220,7 @@ static err act(struct start *self)
         break;
     }
     if (action == START_REFUSE && seen->objection.error.code && seen->facts.peers != PEERS_UNASKED)
-        join_advise(&seen->survey, seen->objection.error);
+        self->boot->remedy = join_advise(&seen->survey, seen->objection.error);
     return observation_explain(seen, self->reason);
 }
 

@@ -8,7 +8,9 @@
 #include "datadir/remedy.h"
 #include "server/assembly.h"
 #include "server/event_log.h"
+#include "server/supervisor.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -21,6 +23,9 @@ __attribute__((noreturn)) static void die(const char *what, const char *file, er
                                                                 : "disk-error");
     LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", file ? file : ""),
          LOG_ERR(e), LOG_STR("way-out", damage_way_out(file, e)), LOG_PROBLEM(problem));
+    char reason[SUPERVISOR_STATUS_MAX];
+    (void)snprintf(reason, sizeof(reason), "%s %s: %s", what, file ?: "", err_text(e));
+    supervisor_exiting(problem, reason, damage_way_out(file, e));
     log_done();
     _exit(1);
 }

@@ -221,6 +221,7 @@ err listeners_add_member(struct listeners *self, const struct config *config, en
     const struct url_list *const urls[PORT_KINDS] = {
         &config->listen_peer_urls, &config->listen_client_urls, &config->listen_client_http_urls,
         &config->listen_metrics_urls};
+    static const char *const names[PORT_KINDS] = {"peer", "client", "client-http", "metrics"};
     bool is_peers = kind == PORT_PEERS;
     how.reuse_port = config->socket_reuse_port;
     how.side = is_peers ? TLS_SIDE_PEER : TLS_SIDE_CLIENT;
@@ -230,7 +231,13 @@ err listeners_add_member(struct listeners *self, const struct config *config, en
         how.traffic = kind != PORT_CLIENTS ? "http" : urls[PORT_HTTP]->count ? "grpc" : "grpc+http";
     how.check_address =
         is_peers ? !config->peer_skip_san : kind == PORT_METRICS && !config->metrics_skip_san;
-    return listeners_add(self, urls[kind], &how, ret_reason);
+    err e = listeners_add(self, urls[kind], &how, ret_reason);
+    if (e.code)
+        *ret_reason = arena_printf(
+            how.arena, "%s; %scheck --listen-%s-urls=%s", *ret_reason,
+            err_is(e, ERR_EXISTS) ? "stop the process that has the port (ss -tlnp), or " : "",
+            names[kind], url_list_join(how.arena, urls[kind]));
+    return e;
 }
 
 /* Half of the cores at most, so that a flood of handshakes leaves room for requests. */

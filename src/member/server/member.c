@@ -17,6 +17,7 @@
 #include "server/examination.h"
 #include "server/fronts.h"
 #include "server/idle_memory.h"
+#include "server/isolation.h"
 #include "server/largest_prefixes.h"
 #include "server/life.h"
 #include "server/listeners.h"
@@ -121,6 +122,22 @@ static void log_largest_prefixes(struct member_run *self)
                                                                    .replica = self->life->replica});
 }
 
+static void tell_supervisor(struct member_run *self, const struct replica_view *view,
+                            uint64_t now_ms)
+{
+    if (self->stopping || !supervisor_listens(&self->supervisor))
+        return;
+    char obstacle[ISOLATION_TEXT_MAX];
+    obstacle[0] = '\0';
+    if (!view->leader_id)
+        isolation_describe(self->life->replica, self->life->bridge.refusal,
+                           member_tls_dial_failure(&self->tls), obstacle);
+    if (!view->leader_id && self->watch.ready) /* the obstacle may change without a new view */
+        io_loop_timer_after(self->loop, &self->ready_timer, READY_POLL_MS);
+    bool lacks_vote = replacement_wants_vote(&self->replacer.replacement);
+    supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, obstacle, now_ms);
+}
+
 static void view_changed(void *ctx)
 {
     struct member_run *self = ctx;
@@ -129,6 +146,7 @@ static void view_changed(void *ctx)
     if (view->has_caught_up && membership_is_too_new(view->members)) {
         LOGF("invalid downgrade; server version is lower than determined cluster version",
              LOG_STR("error", REMEDY_TOO_NEW), LOG_PROBLEM("version"));
+        supervisor_exiting(PROBLEM_ID("version"), REMEDY_TOO_NEW, NULL);
         log_done();
         _exit(1);
     }
@@ -139,9 +157,7 @@ static void view_changed(void *ctx)
     if (self->watch.no_space && !was_full && !self->stopping)
         log_largest_prefixes(self);
     replacer_view_changed(&self->replacer);
-    bool lacks_vote = replacement_wants_vote(&self->replacer.replacement);
-    if (!self->stopping)
-        supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, now_ms);
+    tell_supervisor(self, view, now_ms);
     if (self->watch.ready != was_ready) {
         listeners_log_ready(&self->listeners);
         fronts_wake(&self->fronts);
@@ -310,6 +326,9 @@ static void removed_timer_fired(void *ctx)
          LOG_STR("error", "the member has been permanently removed from the cluster"),
          LOG_PROBLEM("removed"));
     LOGW("data-dir used by this member must be removed", LOG_PROBLEM("removed"));
+    supervisor_exiting(PROBLEM_ID("removed"),
+                       "the member has been permanently removed from the cluster",
+                       "to bring it back, move its data away and run etcdctl member add");
     begin_stop(self);
 }
 
@@ -489,6 +508,7 @@ static void install(struct member_run *self)
     if (next_life(self, &reason).code) {
         LOGF("the received snapshot cannot be opened", LOG_STR("error", reason),
              LOG_PROBLEM("snapshot-transfer"));
+        supervisor_exiting(PROBLEM_ID("snapshot-transfer"), reason, NULL);
         log_done();
         _exit(1);
     }
@@ -634,8 +654,10 @@ static int serve(struct member_run *self)
 }
 
 /* etcd calls nearly every failed start "discovery failed", which misleads. */
-static void report_failed_start(const char *problem, const char *reason)
+static void report_failed_start(const struct member_run *self, const char *reason)
 {
+    const char *problem = self->problem;
+    supervisor_exiting(problem, reason, self->life ? self->life->boot.remedy : NULL);
     if (strcmp(problem, "discovery") == 0)
         LOGF("discovery failed", LOG_STR("error", reason), LOG_PROBLEM("discovery"));
     else
@@ -676,7 +698,7 @@ int member_run(const struct config *config)
     if (err_ok(e))
         e = start(self, &reason);
     if (e.code)
-        report_failed_start(self->problem, reason);
+        report_failed_start(self, reason);
     int result = e.code ? -1 : serve(self);
     take_down(self);
     supervisor_done(&self->supervisor);

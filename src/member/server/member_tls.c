@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define URL_LISTS_MAX 3
+#define RECENT_MS     5000
 #define QUIET_MS      5000
 
 /* The words in which the messages of the two sides differ. */
@@ -342,11 +343,19 @@ static void log_dial_failure(void *ctx, const char *address, const char *reason)
     uint64_t now_ms = clock_mono_ms();
     uint64_t *until_ms =
         &self->quiet_until_ms[crc32c(0, bytes_str(address)) % MEMBER_TLS_QUIET_SLOTS];
+    (void)snprintf(self->dial_failure, sizeof(self->dial_failure), "%s: %s", address, reason);
+    self->dial_failed_ms = now_ms;
     if (now_ms < *until_ms)
         return;
     *until_ms = now_ms + QUIET_MS;
     LOGW("failed to reach the peer URL", LOG_STR("address", address), LOG_STR("error", reason),
          LOG_PROBLEM("tls"));
+}
+
+const char *member_tls_dial_failure(const struct member_tls *self)
+{
+    bool is_recent = self->dial_failed_ms && clock_mono_ms() - self->dial_failed_ms < RECENT_MS;
+    return is_recent ? self->dial_failure : NULL;
 }
 
 /* A host with several addresses must dial from the one that its certificate names. */

@@ -18,6 +18,8 @@ struct member_tls {
     struct peer_dialer dialer;            /* without workers */
     /* By a hash of a member's address: until when its failures are not logged again. */
     uint64_t quiet_until_ms[MEMBER_TLS_QUIET_SLOTS];
+    char dial_failure[400];
+    uint64_t dial_failed_ms;
     struct idle_guards idle_guards; /* of both sides, and those of the config */
     struct arena arena;
 };
@@ -27,5 +29,7 @@ MUST err member_tls_open(struct member_tls *self, const struct config *config,
                          const char **ret_reason);
 /* Logs each idle guard as an error, and sets their metric. */
 void member_tls_report_idle_guards(const struct member_tls *self);
+/* "ADDRESS: REASON" if a handshake with a peer has just failed; otherwise NULL. */
+const char *member_tls_dial_failure(const struct member_tls *self);
 /* Whatever the result was, once all connections are closed. */
 void member_tls_done(struct member_tls *self);

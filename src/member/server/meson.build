@@ -14,6 +14,7 @@ server_src = files(
   'heap_policy.c',
   'history_writer.c',
   'idle_memory.c',
+  'isolation.c',
   'largest_prefixes.c',
   'life.c',
   'life_settings.c',

@@ -4,7 +4,9 @@
 #include "base/log.h"
 #include "datadir/remedy.h"
 #include "server/event_log.h"
+#include "server/isolation.h"
 #include "server/member_log.h"
+#include "server/supervisor.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -20,6 +22,7 @@ __attribute__((noreturn)) static void exit_for(const struct peer_bridge *self, c
 {
     LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", self->data_dir),
          LOG_ERR(e), LOG_PROBLEM(problem));
+    supervisor_exiting(problem, what, NULL);
     log_done();
     _exit(1);
 }
@@ -139,6 +142,11 @@ static void notice(void *ctx, const struct peer_notice *what)
 {
     struct peer_bridge *self = ctx;
     event_log_peer(self->member_id, now_ms(self), what);
+    /* While there is a leader, a refusal is the other member's problem. */
+    if (what->kind == PEER_NOTICE_ACTIVE || replica_view_get(self->replica)->leader_id)
+        self->refusal = NULL;
+    else
+        self->refusal = isolation_refusal(what->kind) ?: self->refusal;
     if (what->kind == PEER_NOTICE_REMOVED)
         self->removed(self->ctx);
     if (what->kind == PEER_NOTICE_ACTIVE)

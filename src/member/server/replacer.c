@@ -60,7 +60,7 @@ void replacer_say_waiting(struct replacer *self, const char *reason, const char 
     if (should_log(self, reason))
         LOGW("this member cannot start yet, and waits", LOG_STR("reason", reason),
              LOG_STR("cause", cause), LOG_PROBLEM("starting"));
-    supervisor_waiting(self->config.supervisor, reason, io_loop_now_ms(self->config.loop));
+    supervisor_waiting(self->config.supervisor, reason, cause, io_loop_now_ms(self->config.loop));
 }
 
 /* Each try loads the store again, so a long try is followed by a long pause. */

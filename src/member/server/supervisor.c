@@ -2,7 +2,9 @@
 
 #include "base/check.h"
 #include "state/ids.h"
+#include "wire/utf8.h"
 
+#include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +16,9 @@
 #define RETRY_MS     1000
 #define WORK_USEC    UINT64_C(10000) /* a process that only waits uses less */
 #define WORK_A_BLOCK WORK_USEC
+
+static struct supervisor *_Atomic current; /* between supervisor_init and supervisor_done */
+static atomic_bool has_last_status;
 
 static bool address_of(const char *path, struct sockaddr_un *ret_address, socklen_t *ret_len)
 {
@@ -89,19 +94,26 @@ static void run_begin(struct supervisor *self)
         (void)pthread_setname_np(self->thread, "supervisor");
 }
 
-void supervisor_init(struct supervisor *self, uint64_t now_ms)
+static void open_socket(struct supervisor *self, uint64_t now_ms)
 {
     *self = (struct supervisor){.fd = -1, .begin_ms = now_ms};
     const char *path = getenv("NOTIFY_SOCKET");
     if (path && address_of(path, &self->address, &self->address_len))
         self->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     (void)unsetenv("NOTIFY_SOCKET");
+}
+
+void supervisor_init(struct supervisor *self, uint64_t now_ms)
+{
+    open_socket(self, now_ms);
+    current = self;
     if (self->fd >= 0)
         run_begin(self);
 }
 
 void supervisor_done(struct supervisor *self)
 {
+    current = NULL;
     if (self->fd < 0)
         return;
     pthread_mutex_lock(&self->lock);
@@ -126,13 +138,26 @@ static void tell_ready(struct supervisor *self)
     pthread_mutex_unlock(&self->lock);
 }
 
-static void tell_status(struct supervisor *self, const char status[SUPERVISOR_STATUS_MAX])
+/* systemd drops a status that is not UTF-8, and would take a second line for a command. */
+static bool send_status(struct supervisor *self, const char status[SUPERVISOR_STATUS_MAX])
 {
-    if (strcmp(status, self->status) == 0)
-        return;
     char message[SUPERVISOR_STATUS_MAX + sizeof("STATUS=")];
     (void)snprintf(message, sizeof(message), "STATUS=%s", status);
-    if (tell(self, message)) /* else with the next call */
+    for (size_t at = 0, len = strlen(message); at < len;) {
+        uint32_t rune;
+        unsigned step = utf8_next(bytes_of(message + at, len - at), &rune);
+        if (!step || rune < ' ')
+            message[at] = '?';
+        at += step ?: 1;
+    }
+    return tell(self, message);
+}
+
+static void tell_status(struct supervisor *self, const char status[SUPERVISOR_STATUS_MAX])
+{
+    if (has_last_status || strcmp(status, self->status) == 0)
+        return;
+    if (send_status(self, status)) /* else with the next call */
         memcpy(self->status, status, SUPERVISOR_STATUS_MAX);
 }
 
@@ -177,8 +202,13 @@ bool supervisor_waits(const struct supervisor *self)
     return self->fd >= 0 && !self->ready;
 }
 
+bool supervisor_listens(const struct supervisor *self)
+{
+    return self->fd >= 0;
+}
+
 void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
-                     uint64_t now_ms)
+                     const char *obstacle, uint64_t now_ms)
 {
     if (self->fd < 0)
         return;
@@ -190,19 +220,42 @@ void supervisor_view(struct supervisor *self, const struct replica_view *view, b
         tell_ready(self);
     char status[SUPERVISOR_STATUS_MAX];
     supervisor_describe(view, serving, status);
+    size_t len = strlen(status);
+    if (obstacle[0])
+        (void)snprintf(status + len, sizeof(status) - len, ": %s", obstacle);
     tell_status(self, status);
 }
 
-void supervisor_waiting(struct supervisor *self, const char *reason, uint64_t now_ms)
+void supervisor_waiting(struct supervisor *self, const char *reason, const char *cause,
+                        uint64_t now_ms)
 {
     if (supervisor_waits(self) && now_ms - self->begin_ms >= SUPERVISOR_PATIENCE_MS)
         tell_ready(self);
     char status[SUPERVISOR_STATUS_MAX];
-    (void)snprintf(status, sizeof(status), "waiting: %.*s", (int)strcspn(reason, "\n"), reason);
+    if (!cause || strcmp(cause, reason) == 0)
+        (void)snprintf(status, sizeof(status), "waiting: %.900s [starting]", reason);
+    else
+        (void)snprintf(status, sizeof(status), "waiting: %.400s (%.500s) [starting]", reason,
+                       cause);
     tell_status(self, status);
 }
 
 void supervisor_stopping(struct supervisor *self)
 {
-    (void)tell(self, "STOPPING=1\nSTATUS=stopping");
+    (void)tell(self, has_last_status ? "STOPPING=1" : "STOPPING=1\nSTATUS=stopping");
+}
+
+void supervisor_exiting(const char *problem, const char *reason, const char *remedy)
+{
+    char status[SUPERVISOR_STATUS_MAX];
+    struct supervisor early = {.fd = -1}, *self = current;
+    if (atomic_exchange(&has_last_status, true))
+        return;
+    if (!self)
+        open_socket(&early, 0);
+    (void)snprintf(status, sizeof(status), "exited: %.620s%s%.350s [%.30s]", reason,
+                   remedy ? "; " : "", remedy ?: "", problem);
+    (void)send_status(self ?: &early, status);
+    if (early.fd >= 0)
+        (void)close(early.fd);
 }

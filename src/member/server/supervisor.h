@@ -7,7 +7,7 @@
  *                sent only while the process works, so that one that hangs is still ended
  *   READY=1      the member serves and knows a leader; or it has waited long enough that
  *                whoever starts the hosts one after the other shall go on to the next
- *   STATUS=…     one line for people, sent where it changes
+ *   STATUS=…     one line for people, sent where it changes. The last one stays after an exit
  *   STOPPING=1   a signal has asked for the end
  *
  * Thread: the core's loop; a thread of its own until the member is ready.  Source: sd_notify(3). */
@@ -25,7 +25,7 @@
 /* A restarted member serves before it has found the leader. READY waits this long for one, because
  * a rolling restart stops the next member as soon as `systemctl restart` returns. */
 #define SUPERVISOR_LEADER_MS  3000
-#define SUPERVISOR_STATUS_MAX 256
+#define SUPERVISOR_STATUS_MAX 1024
 /* So long the manager waits for the next word, which comes each SUPERVISOR_EXTEND_MS. */
 #define SUPERVISOR_EXTEND    "EXTEND_TIMEOUT_USEC=60000000"
 #define SUPERVISOR_EXTEND_MS 10000
@@ -52,16 +52,23 @@ struct supervisor {
 /* Takes NOTIFY_SOCKET out of the environment, so that no child speaks for us. */
 void supervisor_init(struct supervisor *self, uint64_t now_ms);
 void supervisor_done(struct supervisor *self);
-/* What the view says of the member; serving: clients are served. */
+/* What the view says of the member; serving: clients are served. obstacle: why it has no leader, or
+ * "". */
 void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
-                     uint64_t now_ms);
-/* The start waits for other members, for this reason. */
-void supervisor_waiting(struct supervisor *self, const char *reason, uint64_t now_ms);
+                     const char *obstacle, uint64_t now_ms);
+/* Whether there is a service manager. */
+bool supervisor_listens(const struct supervisor *self);
+/* The start waits for other members, for this reason. cause: why it needs them, or NULL. */
+void supervisor_waiting(struct supervisor *self, const char *reason, const char *cause,
+                        uint64_t now_ms);
 /* Whether READY is still to be said. Time alone may make it due. */
 bool supervisor_waits(const struct supervisor *self);
 /* For a proxy, which has no view: it serves. */
 void supervisor_ready(struct supervisor *self);
 void supervisor_stopping(struct supervisor *self);
+/* The process's last status: why it exits. Between restarts, `systemctl status` shows no log lines.
+ * Any thread, also before supervisor_init. remedy may be NULL. */
+void supervisor_exiting(const char *problem, const char *reason, const char *remedy);
 /* Extends the start if the process has worked since the last call. The thread's step. */
 void supervisor_extend(struct supervisor *self);
 

@@ -79,6 +79,12 @@ static void judge_syncs(const struct review *self, const Doctorpb__Chart *chart)
                    "Move other work off the disk, or give the WAL its own SSD.");
 }
 
+static void say_unreported(const struct review *self, const char *names)
+{
+    review_say(self, FINDING_UNKNOWN, "disk-room", names, "no report on the disk",
+               review_next_step(self, names));
+}
+
 const char *judge_disk(const struct review *self)
 {
     const struct host_facts *host = self->host;
@@ -98,11 +104,12 @@ const char *judge_disk(const struct review *self)
             judge_syncs(self, chart);
         if (chart->n_disks && chart->syncs)
             names = judge_list(self, names, chart->name);
+        else if (chart->kind == DOCTORPB__KIND__MEMBER && review_is_own_host(self, chart->name))
+            say_unreported(self, chart->name);
         else if (chart->kind == DOCTORPB__KIND__MEMBER)
             unknown = judge_list(self, unknown, chart->name);
     }
     if (unknown)
-        review_say(self, FINDING_UNKNOWN, "disk-room", unknown, "no report on the disk",
-                   "Run `etcd doctor` there.");
+        say_unreported(self, unknown);
     return names ? TEXT(self, "fast, and with room for the quota, on %s", names) : NULL;
 }

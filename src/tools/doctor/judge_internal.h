@@ -47,6 +47,19 @@ static inline void review_say_problem(const struct review *self, const Doctorpb_
                                   problem->remedy, problem->kind});
 }
 
+static inline bool review_is_own_host(const struct review *self, const char *name)
+{
+    return self->host && strcmp(self->host->name, name) == 0;
+}
+
+/* Where to learn more about these members. `etcd doctor` does not send its user to itself. */
+static inline const char *review_next_step(const struct review *self, const char *names)
+{
+    return review_is_own_host(self, names)
+               ? "Read `systemctl status etcd` and the log on this host."
+               : TEXT(self, "Run `etcd doctor` on %s.", names);
+}
+
 /* Appends to a list such as "etcd1, etcd2", which begins as NULL. */
 static inline const char *judge_list(const struct review *self, const char *list, const char *item)
 {

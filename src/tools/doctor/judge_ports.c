@@ -122,7 +122,8 @@ static const char *refusal_remedy(const struct review *self, const struct fault 
                     "It was added and has never run. Start it, or run `etcdctl member remove "
                     "%" PRIx64 "`.",
                     fault->link->member_id);
-    return TEXT(self, "Start the member on %s, or run `etcd doctor` there.", fault->host);
+    return TEXT(self, "Start the member on %s. If it fails, `systemctl status etcd` says why.",
+                fault->host);
 }
 
 static const char *tls_remedy(const struct review *self, const struct fault *fault)
@@ -147,6 +148,39 @@ static const char *closed_remedy(const struct review *self, const struct fault *
                     "of %s says more.",
                     fault->sources, fault->host);
     return TEXT(self, "If %s listens on https, put https into this URL.", fault->host);
+}
+
+/* Whether several peers accept this member's connections and stay mute, and none answers. */
+static bool hears_no_peer(const Doctorpb__Chart *from)
+{
+    const char *mute = NULL;
+    bool has_several = false;
+    for (size_t i = 0; i < from->n_links; i++) {
+        const Doctorpb__Link *link = from->links[i];
+        if (!link->is_peer || chart_is_target(from, link))
+            continue;
+        if (link->outcome == OPEN)
+            return false;
+        if (link->outcome == DOCTORPB__OUTCOME__MUTE) {
+            has_several |= mute && strcmp(mute, link->name) != 0;
+            mute = link->name;
+        }
+    }
+    return has_several;
+}
+
+/* Small packets open a connection, and large ones carry the answer. A member that answers others
+ * is not frozen, and one bad network interface is likelier than several frozen hosts. */
+static const char *mute_remedy(const struct review *self, const struct fault *fault)
+{
+    bool is_peer = fault->link->is_peer;
+    if (is_peer && (fault->reached_by || hears_no_peer(fault->from)))
+        return TEXT(self, "Large packets are probably lost: check the MTU of %s and its network.%s",
+                    fault->sources,
+                    fault->reached_by ? "" : " Otherwise the other members are frozen.");
+    return TEXT(self, "%s is frozen or overloaded, or %s. %s", fault->host,
+                is_peer ? "loses large packets (check its MTU)" : "has no quorum",
+                review_next_step(self, fault->host));
 }
 
 static struct finding describe(const struct review *self, const struct fault *fault)
@@ -177,11 +211,9 @@ static struct finding describe(const struct review *self, const struct fault *fa
                                 .text = "connects, and is cut off without an answer",
                                 .remedy = closed_remedy(self, fault)};
     case DOCTORPB__OUTCOME__MUTE:
-        return (struct finding){
-            .rule = "mute",
-            .text = "connects, and gets no answer",
-            .remedy = TEXT(self, "%s is frozen or overloaded%s. Run `etcd doctor` there.", host,
-                           link->is_peer ? ", or large packets are lost" : ", or has no majority")};
+        return (struct finding){.rule = "mute",
+                                .text = "connects, and gets no answer",
+                                .remedy = mute_remedy(self, fault)};
     case DOCTORPB__OUTCOME__STRANGER:
         return (struct finding){
             .rule = "stranger",
@@ -394,6 +426,12 @@ static void judge_own_ports(const struct review *self, const struct host_facts *
                                 : "Correct the other failures before you start it.");
 }
 
+static void say_unexamined(const struct review *self, const char *names)
+{
+    review_say(self, FINDING_UNKNOWN, "untried", TEXT(self, "%s → others", names),
+               "no report on these links", review_next_step(self, names));
+}
+
 const char *judge_ports(const struct review *self)
 {
     size_t open_count = 0;
@@ -411,11 +449,12 @@ const char *judge_ports(const struct review *self)
     for (size_t i = 0; i < self->charts->count; i++) {
         const Doctorpb__Chart *chart = self->charts->items[i];
         open_count += judge_links(self, chart);
-        if (!chart->is_examined)
+        if (!chart->is_examined && review_is_own_host(self, chart->name))
+            say_unexamined(self, chart->name);
+        else if (!chart->is_examined)
             unexamined = judge_list(self, unexamined, chart->name);
     }
     if (unexamined)
-        review_say(self, FINDING_UNKNOWN, "untried", TEXT(self, "%s → others", unexamined),
-                   "no report on these links", "Run `etcd doctor` there.");
+        say_unexamined(self, unexamined);
     return open_count ? TEXT(self, "%s open", judge_count(self, open_count, "link")) : NULL;
 }

@@ -1,6 +1,8 @@
 /* Settings that are wrong by themselves, or that do not fit the cluster that runs. */
 #include "doctor/judge_internal.h"
 
+#include "base/log.h"
+
 #include <inttypes.h>
 
 /* ── This host ──────────────────────────────────────────────────────────────────────────────── */
@@ -72,6 +74,30 @@ static void judge_risks(const struct review *self, const Doctorpb__Chart *chart)
 
 /* ── The member list ────────────────────────────────────────────────────────────────────────── */
 
+/* A learner is usually the missing voter, as after an interrupted `member replace`. */
+static void say_even_voters(const struct review *self, const Doctorpb__Chart *chart, size_t voters)
+{
+    struct finding finding = {.level = FINDING_WARN, .rule = "even-voters", .subject = "cluster"};
+    const char *text =
+        TEXT(self, "%zu voters survive no more failures than %zu", voters, voters - 1);
+    if (voters == chart->n_members)
+        review_say(self, finding.level, finding.rule, finding.subject, text,
+                   "Add a member, or remove one.");
+    for (size_t i = 0; i < chart->n_members; i++) {
+        const Doctorpb__Member *member = chart->members[i];
+        if (!member->is_learner)
+            continue;
+        finding.text =
+            TEXT(self, "%s, and %s is a learner", text, chart_member_name(member, self->arena));
+        finding.remedy = TEXT(self,
+                              "%s `etcdctl member promote %" PRIx64
+                              "`. If it is a read replica, add a voter instead.",
+                              member->name[0] ? "Run" : "Start it, and run", member->id);
+        finding.problem = PROBLEM_ID("learner");
+        findings_add(self->out, finding);
+    }
+}
+
 static void judge_members(const struct review *self, const Doctorpb__Chart *chart)
 {
     size_t voters = 0;
@@ -86,9 +112,7 @@ static void judge_members(const struct review *self, const Doctorpb__Chart *char
                            "Give each member its own --name.");
     }
     if (voters > 0 && voters % 2 == 0)
-        review_say(self, FINDING_WARN, "even-voters", "cluster",
-                   TEXT(self, "%zu voters survive no more failures than %zu", voters, voters - 1),
-                   "Add a member, or remove one.");
+        say_even_voters(self, chart, voters);
 }
 
 const char *judge_settings(const struct review *self)

@@ -75,6 +75,10 @@ def life(host):
     wait_for(lambda: host.main_pid() not in (0, pid) and shown(host, "ActiveState") == "active",
              "it is started anew")
     assert host.sh("etcdctl get kept --print-value-only") == "value\n"
+    host.sh("systemctl stop etcd; chmod 0 $(etcd doctor --show data-dir)/member; systemctl start --no-block etcd")
+    wait_for(lambda: re.search(r'auto-restart(?s:.*)Status: "exited: .*access denied.*\[owner]', host.try_sh("systemctl status -l etcd")[1]),
+             "the reason between two restarts")
+    host.sh("systemctl stop etcd; chmod 700 $(etcd doctor --show data-dir)/member; systemctl reset-failed; systemctl start etcd")
 
 
 def sandbox(host):

@@ -47,7 +47,7 @@ def lost_and_damaged_files():
         with without(logs[1]):
             refused(member, "newest .wal file", member.wal_dir, REPLACE)
         with without(*logs):
-            refused(member, "no write-ahead log", member.wal_dir, "set --wal-dir")
+            refused(member, "no write-ahead log", member.wal_dir, "check --wal-dir")
         with flipped(logs[0], 100000):
             refused(member, "the write-ahead log is corrupt", logs[0], REPLACE)
 

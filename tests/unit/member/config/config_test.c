@@ -112,8 +112,8 @@ static void test_refusals(void **state)
     static char *const c1[] = {"--cluster-version-max", "latest", NULL};
     static char *const c2[] = {"--name", "z\xfcrich", NULL};
     static const struct refusal rows[] = {
-        {b9, CONFIG_REFUSED, "--cluster-version-max must be 3.0 to 3.7"},
-        {c1, CONFIG_REFUSED, "--cluster-version-max must be 3.0 to 3.7"},
+        {b9, CONFIG_REFUSED, "--cluster-version-max must be 3.0 to 3.7 (set to \"3.8\")"},
+        {c1, CONFIG_REFUSED, "--cluster-version-max must be 3.0 to 3.7 (set to \"latest\")"},
         {c2, CONFIG_REFUSED,
          "--name, --initial-cluster and the advertised URLs must be valid UTF-8"},
         {a1, CONFIG_USAGE, "flag provided but not defined: -nonsense"},

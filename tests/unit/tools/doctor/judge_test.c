@@ -245,10 +245,32 @@ static void risky_flags_are_named(void **state)
     EXPECT("warn no-fsync: etcd1 *\nwarn force-new-cluster: etcd2 *\n");
 }
 
+static void lost_large_packets_are_blamed_on_the_odd_host(void **state)
+{
+    link_of(1, 2, 2380)->outcome = link_of(1, 3, 2380)->outcome = OUTCOME(MUTE);
+    EXPECT(
+        "fail mute: *MTU of etcd1 and its network.\nfail mute: *MTU of etcd1 and its network.\n");
+    sit_on_host();
+    m[0] = m[2] = m[3] = NULL;
+    EXPECT("fail mute: *MTU of etcd1 *\nfail mute: *MTU of etcd1 *\nunknown unheard: *\n");
+}
+
+static void the_doctor_does_not_refer_to_itself(void **state)
+{
+    sit_on_host();
+    fail_all_links(1, 2380, OUTCOME(MUTE));
+    m[1]->is_examined = m[2]->is_examined = false;
+    EXPECT(
+        "unknown untried: etcd1 *on this host.\nfail mute: *on this host.\n"
+        "unknown untried: etcd2 *Run `etcd doctor` on etcd2.\n");
+}
+
 static void voters_are_counted_without_learners(void **state)
 {
     m[1]->members[2]->is_learner = true;
-    EXPECT("warn even-voters: cluster  2 voters*\n");
+    EXPECT(
+        "warn even-voters: cluster  2 voters*etcd3 is a learner. Run `etcdctl member promote "
+        "3`*\n");
     start_over();
     m[1]->members[2]->name = "etcd2";
     EXPECT("warn same-name: etcd2  is the name of both 2 and 3*\n");
@@ -652,6 +674,8 @@ int main(void)
         TEST(a_changed_file_needs_a_restart),
         TEST(advertised_urls_must_leave_the_host),
         TEST(risky_flags_are_named),
+        TEST(lost_large_packets_are_blamed_on_the_odd_host),
+        TEST(the_doctor_does_not_refer_to_itself),
         TEST(voters_are_counted_without_learners),
         TEST(ways_around_a_guard_are_named),
         TEST(a_harmful_start_is_not_advised),
