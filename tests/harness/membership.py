@@ -94,9 +94,8 @@ def wait_voter(member):
 
 def enable_users(member):
     """Turns authentication on, and returns the flag with which etcdctl logs in."""
-    for words in ("user add root:secret", "user grant-role root root"):
+    for words in ("user add root:secret", "user grant-role root root", "auth enable"):
         assert ctl(member, *words.split())[0] == 0
-    wait_for(lambda: ctl(member, "auth", "enable")[0] == 0, "authentication is on")
     return "--user=root:secret"
 
 

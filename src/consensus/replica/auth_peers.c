@@ -8,13 +8,13 @@ static void note_version(struct auth_standing *standing, struct cluster_version 
     standing->with_etcd_3_4 |= cluster_version_is_decided(version) && version.minor <= 4;
 }
 
-/* A report from further on in the log proves nothing, so the last finding stands. */
-static void compare(struct auth_peer *peer, const struct replica_view *own)
+/* If a report proves nothing, because it is from another place in the log, the last finding stands.
+ * This member has had its revision at least since the entry since_index. */
+static void compare(struct auth_peer *peer, const struct replica_view *own, uint64_t since_index)
 {
     const struct auth_report *report = &peer->report;
     if (report->kind != AUTH_PEER_REPORTING) {
-        peer->agrees = report->kind == AUTH_PEER_ETCD;
-        peer->is_ahead = false;
+        peer->is_behind = peer->is_ahead = false;
         return;
     }
     bool is_equal = report->revision == own->auth.revision;
@@ -22,7 +22,14 @@ static void compare(struct auth_peer *peer, const struct replica_view *own)
     if (report->applied_index <= own->applied_index)
         peer->is_ahead = report->revision > own->auth.revision ||
                          (is_equal && report->enabled && !own->auth.enabled);
-    peer->agrees = !report->incomplete && !peer->is_ahead && (peer->agrees || is_equal);
+    if (report->applied_index >= since_index || is_equal)
+        peer->is_behind = report->revision < own->auth.revision;
+}
+
+static bool is_unfit(const struct auth_peer *peer)
+{
+    return peer->report.kind == AUTH_PEER_UNCHECKING || peer->report.incomplete ||
+           peer->is_behind || peer->is_ahead;
 }
 
 void auth_peers_update(struct replica *self)
@@ -31,21 +38,22 @@ void auth_peers_update(struct replica *self)
     struct auth_standing *standing = &self->auth_standing;
     size_t voters_ahead = 0;
     bool missed_enabling = false;
+    if (self->auth_revision != own->auth.revision) {
+        self->auth_revision = own->auth.revision;
+        self->auth_revision_index = own->applied_index;
+    }
     *standing = (struct auth_standing){.may_enable = true};
     for (size_t i = 0; i < own->members->count; i++) {
         const struct member *member = &own->members->members[i];
         struct replica_peer *known = peer_health_find(self, member->id);
-        if (!known || !known->auth.has_reported) {
-            /* A member without a name has never been started. */
-            standing->may_enable &= member->id == own->member_id || !member->name[0];
+        if (!known || !known->auth.has_reported)
             continue;
-        }
         struct auth_peer *peer = &known->auth;
-        compare(peer, own);
+        compare(peer, own, self->auth_revision_index);
         standing->differs |= peer->is_ahead;
         voters_ahead += peer->is_ahead && !member->learner;
         missed_enabling |= peer->is_ahead && peer->report.enabled && !own->auth.enabled;
-        standing->may_enable &= peer->agrees;
+        standing->may_enable &= !is_unfit(peer);
         note_version(standing, peer->report.version);
         standing->with_etcd |= peer->report.kind == AUTH_PEER_ETCD;
         standing->with_etcd_3_6 |=

@@ -5,8 +5,8 @@
  * The first release of Coracle skipped the entries of the Auth service, and serves every client.
  * Its version number does not tell it apart, so members report on themselves when they are probed:
  *
- *  1. Authentication is enabled only if every started member is etcd, or has reported the same
- *     revision of users and roles as this member.
+ *  1. Authentication is not enabled while a report shows that release, or other users and roles.
+ *     Silence prevents nothing: installers ask once, and a refusal leaves the cluster open.
  *  2. A member is behind another if it has applied as much, and has a lower revision or has not
  *     enabled authentication. It tells the operator.
  *  3. A member is incomplete if it is behind a majority of the voters. It then refuses calls about
@@ -53,8 +53,8 @@ struct auth_standing {
 struct auth_peer {
     bool has_reported;
     struct auth_report report;
-    bool agrees;   /* rule 1 */
-    bool is_ahead; /* rule 2 */
+    bool is_behind; /* rule 1 */
+    bool is_ahead;  /* rule 2 */
 };
 
 /* After each report and at each tick. */

@@ -80,6 +80,8 @@ struct replica {
     struct raft *raft;
     struct state *state;
     struct auth_standing auth_standing; /* read it through auth_peers_standing */
+    /* The revision of users, and the applied index at which auth_peers_update first saw it. */
+    uint64_t auth_revision, auth_revision_index;
     struct tail *tail;
     struct log_cache log;
 

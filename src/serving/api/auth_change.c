@@ -8,7 +8,7 @@
 #include "etcdserverpb_internal.pb-c.h"
 #include "wire/encode.h"
 
-/* AuthEnable waits this long for the report of a member that has just started. */
+/* AuthEnable waits this long for a new report of a member that has just been upgraded. */
 #define ENABLE_POLL_MS   50
 #define ENABLE_POLLS_MAX 50
 

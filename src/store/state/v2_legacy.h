@@ -4,7 +4,7 @@
  * A move must not lock those clients out, and nothing may open an API that was closed:
  *
  *  1. While etcd may be a member, a tree with clients is open, unless the store has v2 nodes too.
- *  2. `auth enable` closes it for good, if no member is etcd.
+ *  2. `auth enable` closes it for good, if no member is known to be etcd.
  *  3. So does an upgrade from an earlier release with authentication on. That release served no
  * tree.
  *  4. The rise to version 3.6 keeps things as they are, if this release has proposed it. A new

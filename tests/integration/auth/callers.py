@@ -83,8 +83,8 @@ class Caller:
         self.add_role(name, name, *permissions)
 
     def enable(self):
-        """Returns root. A member that has only just started may not have reported yet."""
-        wait_for(lambda: self.error("Auth/AuthEnable") is None, lambda: self.error("Auth/AuthEnable"), PATIENCE_S)
+        """Returns root."""
+        self.must("Auth/AuthEnable")
         return self.log_in("root")
 
     def member_id(self):

@@ -61,16 +61,28 @@ def check_interrupted_login(member):
     assert error_at_end(login) not in (None, "etcdserver: server stopped", "etcdserver: request timed out")
 
 
+def check_late_founder(etcd):
+    """Installers enable authentication as soon as there is a quorum, and ask only once."""
+    cluster = Cluster(etcd, 3, FLAGS)
+    first, second, late = cluster.members
+    second.start()
+    first.start().wait_healthy()
+    root = lock_up(first)
+    root.must("KV/Put", "k", "v")
+    late.start().wait_healthy()
+    for member in cluster.members:
+        expect(root.at(member).get("k"), b"v")
+        expect(Caller(member).error("KV/Put", "k", "stranger"), NOBODY)
+    cluster.stop()
+
+
 def main(etcd):
+    check_late_founder(etcd)
     cluster = Cluster(etcd, 3, FLAGS + ["--enable-v2", "--strict-reconfig-check=false"])
     check_reads_wait(cluster.members[0].start())  # it knows nothing of the cluster yet
     cluster.members[0].kill()
     with cluster:
         late, *others = sorted(cluster.members, key=lambda member: Caller(member).leads())
-        # A member can enable authentication only once it has heard from all others.
-        lock_up(others[0]).must("Auth/AuthDisable")
-        Caller(late).must("Auth/UserDelete", "root")
-        Caller(late).must("Auth/RoleDelete", "root")
         late.stop()
         root = lock_up(others[0])
         for value in ("old", "new"):

@@ -84,11 +84,11 @@ def rolling(etcd):
             if member is admin.member:  # the two others skip these entries
                 admin.add_user("root")
                 admin.add_user("team", (READWRITE, "team/", "team0"))
-            if member is not cluster.members[-1]:
-                assert "too old to check permissions" in admin.error("Auth/AuthEnable")
+            assert "too old to check permissions" in admin.error("Auth/AuthEnable")
         repair(cluster, admin.member)
         load.wait_more()
-        root = admin.enable()
+        wait_for(lambda: not admin.error("Auth/AuthEnable"), "the repaired members have reported")
+        root = admin.log_in("root")
         load.stop()
         for member in cluster.members:
             check_team(member)
