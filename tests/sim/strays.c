@@ -88,6 +88,11 @@ void strays_judged(struct node *member, const struct node *peer, enum replica_ve
 
 static void check_leads_on(struct node *stray)
 {
+    if (replica_is_fenced(stray->life->replica)) {
+        if (!stray->sim->strays->runs_copies || member_status(stray).is_leader)
+            sim_fail(stray->sim, "m%u is fenced, but leads or is no copy", stray->at);
+        return;
+    }
     if (member_status(stray).is_leader)
         host_of(stray)->led_life = stray->life_number;
     else if (host_of(stray)->led_life == stray->life_number)

@@ -19,6 +19,8 @@ static const struct row {
     {TROUBLE_MAY_LEAVE, ABSENT, NULL, "may stop for a repair"},
     {TROUBLE_ROLLED_BACK, ABSENT | SHOULD_NOT_LEAD, "rolled-back",
      "was rolled back, and catches up"},
+    {TROUBLE_FENCED, ABSENT | SHOULD_NOT_LEAD | MUST_NOT_CAMPAIGN, "rolled-back",
+     "is an older copy, and does not lead"},
     {TROUBLE_DISK_FULL, NO_WRITES | YIELDS, "disk-full", "has a full disk"},
     {TROUBLE_LOG_STALLED, NO_WRITES | YIELDS | MUST_NOT_CAMPAIGN, "disk-stalled",
      "has a disk that does not answer"},

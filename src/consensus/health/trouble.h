@@ -38,8 +38,9 @@ enum trouble {
     TROUBLE_OVERLOADED = 1 << 20,   /* it refuses writes that would wait too long */
     TROUBLE_ROLLED_BACK = 1 << 21,  /* replica/rollback.h; it reports this to its peers */
     TROUBLE_OTHER_CALLER = 1 << 22, /* replica_sees_split_brain */
+    TROUBLE_FENCED = 1 << 23,       /* replica_is_fenced */
 };
-#define TROUBLE_COUNT 23
+#define TROUBLE_COUNT 24
 /* A member that lacks more is behind, as in packaging/monitoring/alerts.yml. */
 #define TROUBLE_LAG_ENTRIES 1000
 

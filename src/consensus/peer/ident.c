@@ -159,6 +159,14 @@ bool peer_answer_is_foreign(struct peer *self, struct peer_conn *conn)
                                             .is_answer = true});
 }
 
+/* A restore with fewer members changes the cluster's ID, but keeps the member's. */
+static void note_refusal(struct peers *self, const struct http_exchange *exchange)
+{
+    if (self->handler.caller_refused &&
+        bytes_equal(http_exchange_header(exchange, "X-Raft-To"), bytes_str(self->id_text)))
+        self->handler.caller_refused(self->ctx);
+}
+
 const char *peer_request_incompatible(struct peers *self, const struct http_exchange *exchange)
 {
     struct cluster_version server;
@@ -184,8 +192,13 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
     }
     struct bytes cluster = http_exchange_header(exchange, "X-Etcd-Cluster-ID");
     uint64_t theirs = 0;
-    if (err_ok(id_parse(cluster, &theirs)) && theirs == self->cluster_id)
-        return compare_data(self, introduction_of(exchange));
+    if (err_ok(id_parse(cluster, &theirs)) && theirs == self->cluster_id) {
+        const char *refusal = compare_data(self, introduction_of(exchange));
+        if (refusal)
+            note_refusal(self, exchange);
+        return refusal;
+    }
+    note_refusal(self, exchange);
     if (!peer || !peer->cluster_said)
         peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_CLUSTER_MISMATCH,
                                                  .peer = from,

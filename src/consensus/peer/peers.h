@@ -144,6 +144,8 @@ struct peers_handler {
     /* As replica_peer_history, for the peer at these URLs. True if it holds another history. */
     bool (*history_differs)(void *ctx, uint64_t peer, struct bytes urls,
                             const struct history *theirs);
+    /* As replica_caller_refused. May be NULL. */
+    void (*caller_refused)(void *ctx);
     /* As replica_peer_probed. May be NULL. */
     void (*probed)(void *ctx, uint64_t peer, const struct probe_report *report);
     /* As replica_health. May be NULL. */

@@ -256,6 +256,12 @@ static enum replica_verdict refuse_and_alert(struct replica *self)
     return refuse(self);
 }
 
+void replica_caller_refused(struct replica *self)
+{
+    if (is_alone(self))
+        self->history.split_until_ms = self->now_ms + CALLS_MS;
+}
+
 /* What a lone member knows when a stranger with its cluster ID calls. */
 enum {
     IS_FOUNDER = 1 << 0,   /* it has always been alone */
@@ -266,8 +272,7 @@ enum {
 };
 
 /* The first row whose facts all hold decides. Without one the member serves on and alerts: one old
- * host must not stop a cluster that was bootstrapped anew, nor may a clone stop its original. An
- * older copy of a member cannot be told from such an original, so it serves on too. */
+ * host must not stop a cluster that was bootstrapped anew, nor may a clone stop its original. */
 static const struct {
     unsigned facts;
     enum replica_verdict verdict;
@@ -279,17 +284,63 @@ static const struct {
 };
 
 /* A member that has just joined a clone is still replaying our log. */
+static bool replays_our_log(struct replica *self, const struct history *theirs)
+{
+    return theirs->index <= raft_last_index(self->raft) &&
+           !histories_differ(&self->history.known, theirs);
+}
+
 static bool may_be_of_clone(struct replica *self, const struct history *theirs)
 {
-    const struct history *ours = &self->history.known;
-    return histories_are_related(ours, theirs) ||
-           (theirs->index <= raft_last_index(self->raft) && !histories_differ(ours, theirs));
+    return histories_are_related(&self->history.known, theirs) || replays_our_log(self, theirs);
+}
+
+/* True if the caller has our present term, which a lone member begins anew at each start. */
+static bool was_cloned_in_this_run(const struct own_history *own, const struct history *theirs)
+{
+    if (!own->known.start_count)
+        return false;
+    const struct history run = {.start_count = 1,
+                                .starts = {own->known.starts[own->known.start_count - 1]}};
+    return run.starts[0].index > own->replay_index && histories_are_related(&run, theirs);
+}
+
+/* A clone that was not forced keeps our ID, too. But an older copy is called as soon as it starts,
+ * by a working cluster that holds all that the copy has started with. */
+static bool is_older_copy_of(struct replica *self, const struct history *theirs)
+{
+    struct history at_start = self->history.known;
+    history_truncate(&at_start, self->history.replay_index);
+    at_start.logged_count = 0;
+    at_start.index = self->history.replay_index;
+    at_start.term = raft_term_at(self->raft, at_start.index);
+    return self->tick_count * self->settings.heartbeat_ms < NEW_MS && theirs->has_leader &&
+           theirs->id && theirs->id == self->history.known.id && theirs->index > at_start.index &&
+           !histories_differ(&at_start, theirs) && !replays_our_log(self, theirs) &&
+           !was_cloned_in_this_run(&self->history, theirs);
+}
+
+/* Its cluster would never get the writes that an older copy acknowledges. An original that has been
+ * idle since it was cloned looks the same, so nothing is recorded. Nor does the member exit,
+ * because it could lead again after its restart. */
+static void fence(struct replica *self)
+{
+    self->history.is_fenced = true;
+    raft_hold_elections(self->raft, true);
+    raft_step_down(self->raft);
+}
+
+bool replica_is_fenced(const struct replica *self)
+{
+    return self->history.is_fenced;
 }
 
 /* theirs is NULL if the call is a leader's raft message. */
 static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
                                            const struct history *theirs)
 {
+    if (self->history.is_fenced)
+        return refuse_and_alert(self);
     bool lives = !theirs || theirs->has_leader || self->now_ms < self->history.new_until_ms;
     unsigned facts = (has_always_been_alone(self) ? IS_FOUNDER : 0) |
                      (may_hold_client_data(self) ? 0 : IS_EMPTY) | (theirs ? 0 : CALLER_LEADS) |
@@ -299,6 +350,8 @@ static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
     for (size_t i = 0; i < sizeof(lone_exits) / sizeof(lone_exits[0]); i++)
         if ((facts & lone_exits[i].facts) == lone_exits[i].facts)
             return lone_exits[i].verdict;
+    if (theirs && is_older_copy_of(self, theirs) && note_stranger(self, id))
+        fence(self);
     return refuse_and_alert(self);
 }
 

@@ -159,6 +159,12 @@ enum replica_verdict {
 bool replica_is_rolled_back(const struct replica *self);
 /* True if this member has lately refused a leader, or a caller that is none of its members. */
 bool replica_sees_split_brain(const struct replica *self);
+/* True if this member seems to be a copy from before its cluster grew from one member. It then does
+ * not lead until its next start. replica_peer_history finds that out. */
+bool replica_is_fenced(const struct replica *self);
+/* A caller took this member for one of its own cluster, and was refused for its other data. A lone
+ * member has no peer to probe, so it learns of a split brain only in this way. */
+void replica_caller_refused(struct replica *self);
 /* False if no client has ever written a key, and there is no lease or user. */
 bool replica_state_has_client_data(struct state *state);
 

@@ -32,6 +32,7 @@ unsigned troubles_own(const struct replica *self)
            when(flow_is_overloaded(&self->proposals.flow, self->now_ms), TROUBLE_OVERLOADED) |
            when(replica_is_rolled_back(self), TROUBLE_ROLLED_BACK) |
            when(replica_sees_split_brain(self), TROUBLE_OTHER_CALLER) |
+           when(replica_is_fenced(self), TROUBLE_FENCED) |
            when(self->stop.resigned, TROUBLE_STOPPING);
 }
 

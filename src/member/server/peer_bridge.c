@@ -37,6 +37,17 @@ static void warn_of_rollback(uint64_t member_id)
         LOG_STR("if-it-lasts", REMEDY_ROLLED_BACK), LOG_PROBLEM("rolled-back"));
 }
 
+static void warn_of_fence(uint64_t member_id, uint64_t caller, struct bytes urls)
+{
+    LOGE("this member is an older copy, and does not lead: its cluster has newer data",
+         LOG_HEX("local-member-id", member_id), LOG_HEX("remote-peer-id", caller),
+         LOG_BYTES("remote-peer-urls", urls),
+         LOG_STR("way-out",
+                 "Replace this member with `etcdctl member replace`. If the peers belong to "
+                 "its clone, stop them and restart this member instead."),
+         LOG_PROBLEM("reverted-founder"));
+}
+
 /* Without the record, a restart would give the member its vote back. */
 static void record_rollback(const struct peer_bridge *self, uint64_t leader)
 {
@@ -107,10 +118,19 @@ static bool history_differs(void *ctx, uint64_t peer, struct bytes urls,
                             const struct history *theirs)
 {
     struct peer_bridge *self = ctx;
+    bool was_fenced = replica_is_fenced(self->replica);
     enum replica_verdict verdict = replica_peer_history(self->replica, peer, theirs);
+    if (!was_fenced && replica_is_fenced(self->replica))
+        warn_of_fence(self->member_id, peer, urls);
     if (verdict == VERDICT_LOST_CLUSTER)
         end_as_lone_founder(self, peer, urls);
     return verdict != VERDICT_NONE;
+}
+
+static void caller_refused(void *ctx)
+{
+    struct peer_bridge *self = ctx;
+    replica_caller_refused(self->replica);
 }
 
 static void report(void *ctx, uint64_t peer, enum replica_peer_event event,
@@ -277,6 +297,7 @@ static const struct peers_handler handler = {.step = step,
                                              .report = report,
                                              .history = history,
                                              .history_differs = history_differs,
+                                             .caller_refused = caller_refused,
                                              .probed = probed,
                                              .health = health,
                                              .lease_asked = lease_asked,

@@ -1,11 +1,13 @@
-"""A lone member that strangers call exits if it is an emptied host of their cluster, and serves on if it may be cloned.
+"""A lone member that strangers call exits if it is an emptied host of their cluster, takes no writes if it is an older
+copy, and serves on if it was cloned or restored.
 
 Arguments: etcd, etcdctl, etcdutl."""
 import os
 import sys
 
 from harness import membership, replacing
-from harness.client import wait_leader
+from harness.client import Client, error_of, wait_leader
+from harness.cluster import http_get
 from harness.origins import (
     OTHER_HISTORY,
     Stopped,
@@ -14,15 +16,18 @@ from harness.origins import (
     is_marked,
     keep_copy,
     refused,
+    restore,
     roll_back,
     shown,
     wait_one_history,
     write,
 )
+from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 ETCD = sys.argv[1]
+TOOLS = Tools(*sys.argv[1:4])
 ALERT = 'coracle_problems{kind="split-brain",severity="critical"}'
 MARKER = "member/replacing"
 
@@ -61,7 +66,7 @@ def emptied_host_has_served_clients():
 
 
 def first_host_goes_back_to_when_it_was_alone():
-    """It serves on, because it would see the same if the others had been added to its clone while it was stopped."""
+    """To the member, this is the same as if the others had been added to its clone while it was stopped."""
     with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
         first, = cluster.start().members
         wait_one_history([first])
@@ -73,13 +78,32 @@ def first_host_goes_back_to_when_it_was_alone():
         first.kill()
         write(wait_leader(others), 1)
         roll_back(first)
-        since = first.log_size()
-        first.start()
+        first.start().wait_for_log("is an older copy", "has newer data", "restart this member")
         for member in others:
-            first.wait_for_log(OTHER_HISTORY, membership.id_of(member, member), since=since)
+            member.kill()
+        assert error_of(Client(first).put, b"key", timeout=2, wait=True)  # longer than an election would take
         wait_for(lambda: first.metric(ALERT), "the alert")
-        assert write(first, 2) == 6 and not is_marked(first)
-        assert shown(wait_leader(others))[0] == 5
+        assert http_get("http://%s/readyz" % first.client)[0] == 503
+        assert shown(first)[0] == 4
+        first.stop()
+        assert write(first.start(), 1) == 5 and not is_marked(first)
+
+
+def restored_alone(founders=1):
+    """The others run on. The cluster's ID stays the same only if this member was its only founder."""
+    with Stopped(ETCD, founders, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
+        first, *others = grow(cluster, ETCD) if founders == 1 else cluster.start().members
+        revision = write(first, 3)
+        snapshot = TOOLS.save(first, os.path.join(cluster.dir, "snapshot"))
+        first.stop()
+        restore(TOOLS, snapshot, first, "--initial-cluster=%s=%s" % (first.name, first.peer_url))
+        first.start().wait_healthy()
+        wait_for(lambda: first.metric(ALERT), "the alert")
+        assert write(first, 1) == revision + 1 == write(wait_leader(others), 1)
+
+
+def one_of_three_founders_is_restored_alone():
+    restored_alone(founders=3)
 
 
 def members_of_a_clone_call(is_forced=True):
@@ -118,5 +142,6 @@ def members_of_an_unforced_clone_call():
 
 
 run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, first_host_goes_back_to_when_it_was_alone,
-           members_of_a_clone_call, members_of_an_unforced_clone_call], at_once=3)
+           restored_alone, one_of_three_founders_is_restored_alone, members_of_a_clone_call,
+           members_of_an_unforced_clone_call], at_once=3)
 leave()

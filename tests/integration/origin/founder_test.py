@@ -1,4 +1,5 @@
-"""The emptied first host of a running cluster exits before it has served its empty store.
+"""The emptied first host of a running cluster exits before it has served its empty store. Nor does it lead
+with a copy of its disk from when it was alone.
 
 Arguments: etcd."""
 import shutil
@@ -8,7 +9,7 @@ import sys
 
 from harness import name_server
 from harness.cluster import http_get
-from harness.origins import Stopped, grow, wait_one_history, write
+from harness.origins import Stopped, copy_live, grow, roll_back, wait_one_history, write
 from harness.verdict import leave
 from harness.waiting import wait_for
 
@@ -20,6 +21,7 @@ with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.log
     first.peer_url = first.peer_url.replace("127.0.0.1", "first.test")
     wait_one_history(cluster.start().members)
     write(first, 3)
+    copy_live(first)
     first.stop()
     others = grow(cluster, ETCD)[1:]
     wait_one_history(cluster.members)
@@ -38,5 +40,8 @@ with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.log
         member.signal(signal.SIGCONT)
     first.wait_exit(1)
     assert first.log_lines("it has founded a cluster of one", since=since)
+
+    roll_back(first)
+    first.start().wait_for_log("is an older copy, and does not lead")
     assert not first.log_lines("starting a new election", since=since)
 leave()
