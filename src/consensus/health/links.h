@@ -23,6 +23,9 @@
 
 #include "health/campaign.h"
 
+/* The new leader ignores longer leases. One of them would turn handovers off for its whole TTL. */
+#define LINKS_LEASE_S_MAX 600
+
 struct links {
     struct judge *judge;
     const struct campaign *campaign;

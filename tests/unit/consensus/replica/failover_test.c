@@ -458,9 +458,11 @@ static void a_lease_ends_although_trouble_follows_the_leader(void **ctx)
         struct node *first = begin(&w, 3, 1);
         uint64_t term = status_of(first).term;
         assert_int_equal(world_await(&w, node_grant(first, 5, 70), 500)->result.error.code, 0);
+        const int64_t year_s = 365 * 86400; /* no leader waits for this lease */
+        assert_int_equal(world_await(&w, node_grant(first, 6, year_s), 500)->result.error.code, 0);
         for (unsigned turn = 0; turn < 4; turn++)
             strike_leader(&w, hiccup);
-        assert_int_equal(replica_view_get(first->replica)->lease_count, 0);
+        assert_int_equal(replica_view_get(first->replica)->lease_count, 1);
         for (unsigned turn = 0; turn < 3; turn++)
             strike_leader(&w, hiccup);
         if (hiccup == SLOW_DISK)
