@@ -1,5 +1,6 @@
 /* One other member: dialling it, and reporting how the connection to it fares. */
 #include "peer/peers_internal.h"
+#include "peer/statistics.h"
 
 /* A pause of the receiver's disk must not make gigabytes begin anew. etcd waits for ever. */
 #define LONG_BODY_GRACE_MS 60000
@@ -212,6 +213,7 @@ static bool sender_is_fine(const struct peers *self, const struct peer *from,
 void peers_step(struct peers *self, struct peer *from, const struct raft_message *message)
 {
     if (message->to == self->member_id && sender_is_fine(self, from, message)) {
+        statistics_note_message(APPENDS_RECEIVED, message, io_loop_now_ms(self->loop));
         self->handler.step(self->ctx, message);
         return;
     }

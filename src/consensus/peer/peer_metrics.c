@@ -1,6 +1,7 @@
 #include "peer/peer_metrics.h"
 
 #include "base/check.h"
+#include "peer/statistics.h"
 
 #include <ctype.h>
 #include <inttypes.h>
@@ -230,6 +231,7 @@ void peer_metrics_drop_removed(uint64_t local, const struct membership *members)
             !membership_find(members, at->remote) && /* etcd's data can have an ID in both lists */
             metric_read(&at->snapshots_in.inflights).value == 0) {
             *link = at->next;
+            statistics_forget(at->remote);
             peer_metrics_free(at);
         } else {
             link = &at->next;

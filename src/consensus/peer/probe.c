@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "peer/statistics.h"
 
 #include <sys/param.h>
 
@@ -78,6 +79,7 @@ static void read_clock(struct probe *self, struct probe_report *report)
     report->parts |= PROBE_ROUND_TRIP;
     report->round_trip_us = took_ns / 1000;
     metric_observe_ns(&peer->metrics->round_trip, took_ns);
+    statistics_note_round_trip(peer->id, took_ns);
     metric_set(&peer->metrics->clock_offset, self->difference_ns);
     uint64_t now_ms = io_loop_now_ms(peer->peers->loop);
     bool apart = self->difference_ns > CLOCK_DIFFERENCE_NS_MAX ||

@@ -2,6 +2,7 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
+#include "peer/statistics.h"
 
 static void drop(struct peer *self, bool *full_said, const char *way)
 {
@@ -29,12 +30,12 @@ static void send_one(struct peer *self, const struct raft_message *message)
         else if (stream_out_is_open(other))
             out = other;
     }
-    if (out) {
-        if (!stream_out_put(out, message))
-            drop(self, &out->full_said, peer_way_text(out->way));
-    } else if (!pipeline_put(self, message)) {
+    if (out ? stream_out_put(out, message) : pipeline_put(self, message))
+        statistics_note_message(APPENDS_SENT, message, io_loop_now_ms(self->peers->loop));
+    else if (out)
+        drop(self, &out->full_said, peer_way_text(out->way));
+    else
         drop(self, &self->pipeline_full_said, "pipeline");
-    }
 }
 
 void peers_send(struct peers *self, const struct raft_message *messages, size_t count)

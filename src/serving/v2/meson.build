@@ -1,5 +1,5 @@
 v2_inc = declare_dependency(compile_args: '-I' + inc_root / 'v2')
-v2_deps = [api_dep]
+v2_deps = [api_dep, peer_dep]
 v2_src = files(
   'account_plan.c',
   'auth.c',

@@ -3,9 +3,11 @@
 
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "peer/statistics.h"
 #include "state/ids.h"
 #include "wire/json.h"
 
+#include <inttypes.h>
 #include <stdatomic.h>
 #include <time.h>
 
@@ -128,6 +130,16 @@ static const char *time_text(time_t seconds, char text[TIME_TEXT_MAX])
     return text;
 }
 
+/* As in etcd, the rates are left out while they are zero. */
+static err put_appends(const char *prefix, struct append_statistics appends, struct buf *out)
+{
+    TRY(buf_printf(out, ",\"%sAppendRequestCnt\":%" PRIu64, prefix, appends.count));
+    if (!appends.count_per_s)
+        return OK;
+    return buf_printf(out, ",\"%sPkgRate\":%" PRIu64 ",\"%sBandwidthRate\":%" PRIu64, prefix,
+                      appends.count_per_s, prefix, appends.bytes_per_s);
+}
+
 static err put_self(struct request *request, struct buf *out)
 {
     const struct replica_view *view = front_view(request->front);
@@ -139,10 +151,9 @@ static err put_self(struct request *request, struct buf *out)
         view->leader_id && now_ms > view->leader_since_ms ? now_ms - view->leader_since_ms : 0;
     TRY(buf_append(out, BYTES_LIT("{\"name\":")));
     TRY(wire_json_write_string(bytes_str(own ? own->name : ""), WIRE_JSON_GO, out));
-    /* Monitoring scripts fail if a field is missing. */
-    TRY(buf_printf(out,
-                   ",\"startTime\":\"%s\",\"recvAppendRequestCnt\":0,\"sendAppendRequestCnt\":0",
-                   time_text(started, since)));
+    TRY(buf_printf(out, ",\"startTime\":\"%s\"", time_text(started, since)));
+    TRY(put_appends("recv", statistics_of_appends(APPENDS_RECEIVED, now_ms), out));
+    TRY(put_appends("send", statistics_of_appends(APPENDS_SENT, now_ms), out));
     return buf_printf(out,
                       ",\"id\":\"%s\",\"state\":\"%s\",\"leaderInfo\":{\"leader\":\"%s\","
                       "\"uptime\":\"%llu.%03llus\",\"startTime\":\"%s\"}}",
@@ -167,14 +178,13 @@ static err put_follower(struct request *request, uint64_t member_id, struct buf 
 {
     char id[ID_TEXT_MAX];
     const char *to = arena_printf(&request->arena, "To=\"%s\"", id_text(member_id, id));
-    struct metric_reading probes = read_series("etcd_network_peer_round_trip_time_seconds", to);
+    const struct peer_statistics peer = statistics_of_peer(member_id);
     int64_t failures = read_series("etcd_network_peer_sent_failures_total", to).value;
-    double mean_ms = probes.count ? (double)probes.sum_ns / 1e6 / (double)probes.count : 0;
     return buf_printf(out,
-                      "\"%s\":{\"latency\":{\"current\":%f,\"average\":%f,\"standardDeviation\":0,"
+                      "\"%s\":{\"latency\":{\"current\":%f,\"average\":%f,\"standardDeviation\":%f,"
                       "\"minimum\":%f,\"maximum\":%f},\"counts\":{\"fail\":%lld,\"success\":%llu}}",
-                      id, mean_ms, mean_ms, mean_ms, mean_ms, (long long)failures,
-                      (unsigned long long)probes.count);
+                      id, peer.current_ms, peer.average_ms, peer.deviation_ms, peer.minimum_ms,
+                      peer.maximum_ms, (long long)failures, (unsigned long long)peer.appends_sent);
 }
 
 static err put_leader(struct request *request, const struct replica_view *view, struct buf *out)

@@ -11,6 +11,7 @@ import re
 import sys
 import time
 
+from harness.client import Client, wait_leader
 from harness.cluster import Cluster, debian_etcd
 from harness.waiting import PATIENCE_S, wait_for
 
@@ -80,6 +81,25 @@ def statistics(cluster):
     return [fields_of(page) for page in [*selves, *leader["followers"].values()]]
 
 
+def check_measured(cluster):
+    """Counts and rates follow the writes, and latencies vary."""
+    def page(member, name):
+        return json.loads(ask(member, "GET", "/v2/stats/" + name, None, None)[1])
+
+    def shows_writes():
+        leader = wait_leader(cluster.members)
+        follower = next(member for member in cluster.members if member is not leader)
+        with Client(leader) as client:
+            client.put(b"key", b"v" * 1000, wait=True)
+        ends = {"send": page(leader, "self"), "recv": page(follower, "self")}
+        link = page(leader, "leader").get("followers", {}).get(ends["recv"]["id"])
+        return link and link["counts"]["success"] > 50 and link["latency"]["standardDeviation"] > 0 and all(
+            end[way + "AppendRequestCnt"] > 50 and end.get(way + "BandwidthRate", 0) > 100 * end.get(way + "PkgRate", 0) > 0
+            for way, end in ends.items()) and link["latency"]
+    latency = wait_for(shows_writes, "the statistics show the writes")
+    assert all(0 < latency["minimum"] <= latency[name] <= latency["maximum"] for name in ("current", "average")), latency
+
+
 def answers(binary, is_etcd):
     told = []
     # Ours serves these pages without the flag.
@@ -88,6 +108,7 @@ def answers(binary, is_etcd):
         wait_for(lambda: '"clientURLs":[]' not in ask(member, "GET", "/v2/members", None, None)[1],
                  "all have told their URLs")
         told.append(statistics(cluster))
+        check_measured(cluster)
         names = {m.name: m for m in cluster.members}
         for method, path, content_type, body in REQUESTS:
             def once():
