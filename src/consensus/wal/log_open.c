@@ -253,13 +253,14 @@ static err segments_hold(struct wal_log *self)
     return locks_confirm(self);
 }
 
-/* Reads one run of a file from the device, bypassing the page cache. After a failed sync the cache
- * can hold clean pages that the device lacks. The zeros of a prewritten file are not copied, so
- * that their pages cost no memory. */
-static err run_read(const struct io_fs *fs, int file, uint64_t from, uint64_t to, uint8_t *part,
-                    uint8_t *bytes, size_t *used, uint64_t *at)
+/* Reads a file from the device, bypassing the page cache. After a failed sync the cache can hold
+ * clean pages that the device lacks. The zeros of a prewritten file are not copied, so that their
+ * pages cost no memory. Holes are read too, because virtiofs and ZFS have reported data as holes.
+ */
+static err device_read(const struct io_fs *fs, int file, uint64_t to, uint8_t *part, uint8_t *bytes,
+                       size_t *used, uint64_t *at)
 {
-    while (from < to) {
+    for (uint64_t from = 0; from < to;) {
         size_t wanted = to - from < READ_BYTES ? (size_t)(to - from) : READ_BYTES, got = 0;
         *at = from;
         TRY(io_read_device(fs, file, part, wanted, from, &got));
@@ -275,8 +276,8 @@ static err run_read(const struct io_fs *fs, int file, uint64_t from, uint64_t to
     return OK;
 }
 
-/* The last segment's bytes; only zeros lie behind the first *ret_used of *ret_len. A file that is
- * only allocated is read where it was written. *at: how far it came, also where it failed. */
+/* The last segment's bytes; only zeros lie behind the first *ret_used of *ret_len.
+ * *at: how far it came, also where it failed. */
 static err tail_read(const struct io_fs *fs, int file, uint8_t **ret_bytes, size_t *ret_used,
                      size_t *ret_len, uint64_t *at)
 {
@@ -288,13 +289,7 @@ static err tail_read(const struct io_fs *fs, int file, uint8_t **ret_bytes, size
     uint8_t *bytes = calloc(1, len ? len : 1);
     uint8_t *part = malloc(READ_BYTES);
     CHECK(bytes && part);
-    uint64_t from = 0, to = 0;
-    err e = io_data_run(fs, file, 0, &from, &to);
-    while (err_ok(e) && from < len) {
-        e = run_read(fs, file, from, to < len ? to : len, part, bytes, &used, at);
-        if (err_ok(e))
-            e = io_data_run(fs, file, to, &from, &to);
-    }
+    err e = device_read(fs, file, len, part, bytes, &used, at);
     free(part);
     if (!err_ok(e)) {
         free(bytes);

@@ -418,28 +418,6 @@ static err real_range(void *ctx, int file, unsigned flags, uint64_t offset, uint
     return OK;
 }
 
-static err real_data_run(void *ctx, int file, uint64_t offset, uint64_t *ret_from, uint64_t *ret_to)
-{
-    struct stat st;
-    if (fstat(file, &st))
-        return error_of(errno);
-    uint64_t size_bytes = (uint64_t)st.st_size;
-    *ret_from = *ret_to = size_bytes;
-    if (offset >= size_bytes)
-        return OK;
-    off_t from = lseek(file, (off_t)offset, SEEK_DATA);
-    if (from < 0 && errno == ENXIO)
-        return OK;
-    off_t to = from < 0 ? -1 : lseek(file, from, SEEK_HOLE);
-    if (to < 0) { /* holes are not reported, so treat everything as data */
-        *ret_from = offset;
-        return OK;
-    }
-    *ret_from = (uint64_t)from;
-    *ret_to = (uint64_t)to;
-    return OK;
-}
-
 static err real_free_room(void *ctx, int file, uint64_t *ret_bytes)
 {
     struct io_disk disk;
@@ -470,7 +448,6 @@ const struct io_fs io_fs_real = {
     .unmap = real_unmap,
     .lock = real_lock,
     .range = real_range,
-    .data_run = real_data_run,
     .free_room = real_free_room,
     .clock_ns = clock_mono_ns,
 };

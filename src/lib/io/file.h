@@ -121,11 +121,6 @@ struct io_fs {
      * as a failed sync: earlier bytes are lost, and the kernel reports each failed write to a
      * descriptor only once. */
     MUST err (*range)(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len);
-    /* The first run of bytes at or behind offset that may be other than zero, as the filesystem
-     * knows it (SEEK_DATA); offset at or behind the last one gives an empty run at the file's
-     * end. A table without it has NULL here: see io_data_run. */
-    MUST err (*data_run)(void *ctx, int file, uint64_t offset, uint64_t *ret_from,
-                         uint64_t *ret_to);
     /* Room that a process without privileges can still fill on this file's filesystem. */
     MUST err (*free_room)(void *ctx, int file, uint64_t *ret_bytes);
     /* The clock by which bulk work adapts to the disk. NULL: its pieces keep their size. */
@@ -261,19 +256,6 @@ static inline MUST err io_range(const struct io_fs *fs, int file, unsigned flags
                                 uint64_t len)
 {
     return fs->range(fs->ctx, file, flags, offset, len);
-}
-
-/* Without the call all of the file is one run. */
-static inline MUST err io_data_run(const struct io_fs *fs, int file, uint64_t offset,
-                                   uint64_t *ret_from, uint64_t *ret_to)
-{
-    if (fs->data_run)
-        return fs->data_run(fs->ctx, file, offset, ret_from, ret_to);
-    struct io_stat stat;
-    TRY(fs->stat(fs->ctx, file, &stat));
-    *ret_from = offset < stat.size_bytes ? offset : stat.size_bytes;
-    *ret_to = stat.size_bytes;
-    return OK;
 }
 
 static inline MUST err io_free_room(const struct io_fs *fs, int file, uint64_t *ret_bytes)

@@ -32,6 +32,7 @@ struct storage_build {
     struct sorted_import *sorted; /* NULL: the store has an index */
     struct snapshot_stream stream;
     bool store_is_open;
+    bool is_closed;
     bool named; /* the directory has its final name */
 };
 
@@ -115,6 +116,9 @@ err storage_build_begin(const struct storage_build_config *config, struct storag
 
 static void build_close(struct storage_build *self)
 {
+    if (self->is_closed)
+        return;
+    self->is_closed = true;
     if (self->store)
         mvcc_checkpoint_source_done(&self->source);
     mvcc_store_free(self->store);
@@ -276,5 +280,6 @@ err storage_build_end(struct storage_build *self, uint64_t term, struct bytes co
     TRY(e);
     if (self->sorted)
         TRY(sorted_import_outcome(self->sorted));
+    build_close(self); /* a Windows share refuses to rename a directory with open files */
     return give_name(self);
 }

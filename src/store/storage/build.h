@@ -60,7 +60,7 @@ MUST err storage_build_spill(struct storage_build *self);
 /* Takes the entries of small buckets that the caller has replaced out of the quota's account.
  * Fails: ERR_DISK_FULL, ERR_CORRUPT. */
 MUST err storage_build_sweep(struct storage_build *self);
-/* Closes all by a frame; conf_state is raftpb.ConfState's bytes.
+/* Closes all by a frame; conf_state is raftpb.ConfState's bytes. Only free may follow.
  * Fails: ERR_CORRUPT, ERR_DISK_FULL, ERR_IO (also where the name is taken). */
 MUST err storage_build_end(struct storage_build *self, uint64_t term, struct bytes conf_state);
 /* NULL is legal. */

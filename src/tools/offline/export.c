@@ -331,12 +331,19 @@ static err write_all(struct exporting *self)
     io_close(offline_fs(), dir);
     TRY(e);
     TRY(offline_sync_dir(arena_printf(self->arena, "%s/member", self->options->data_dir)));
-    TRY(write_record(self));
-    if (!self->differs)
-        return OK;
-    return storage_store_rename(
-        offline_fs(), arena_printf(self->arena, "%s/member/store", self->options->data_dir),
-        self->boot.store_index, "", ".aside");
+    return write_record(self);
+}
+
+/* A Windows share refuses to rename a directory with open files, so the store is closed first. The
+ * log's lock keeps a member from starting meanwhile. */
+static err close_and_set_aside(struct exporting *self)
+{
+    struct wal_log *log = TAKE(self->boot.log);
+    const char *stores = arena_printf(self->arena, "%s/member/store", self->options->data_dir);
+    close_member(self);
+    err e = storage_store_rename(offline_fs(), stores, self->boot.store_index, "", ".aside");
+    wal_log_free(log);
+    return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", stores)) : OK;
 }
 
 err export_target_parse(const char *text, struct arena *arena, struct cluster_version *ret_target,
@@ -411,7 +418,10 @@ err export_run(const struct export_options *options, struct arena *arena, const 
         if (e.code)
             (void)refuse(self, e, arena_printf(arena, "cannot write %s", self->snap_dir));
     }
-    close_member(self);
+    if (err_ok(e) && self->differs)
+        e = close_and_set_aside(self);
+    else
+        close_member(self);
     config_done(&self->config);
     if (err_ok(e) && options->remove_store) {
         e = offline_remove_tree(IO_CWD, arena_printf(arena, "%s/member/store", options->data_dir),

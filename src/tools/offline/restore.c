@@ -350,6 +350,7 @@ static err make_all(struct restoring *self)
         TRY(blame_running(self, copy_v2_backup(self)));
     TRY(prepare_wal(self));
     TRY(make_store(self));
+    snapshot_file_close(&self->file); /* a member's copy lies in the directory that is renamed */
     TRY(make_log(self));
     err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;
     if (e.code)

@@ -24,6 +24,7 @@ process_tests += [
     '--members', 'ours,3.4,3.4']],
   ['faults-recovery', 'ordinary', [files('recovery_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe],
     {'fronts': 2}],
+  ['faults-share', 'ordinary', [files('share_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, odd_share]],
   ['faults-disks-ext4', 'ordinary', [files('disks_test.py'), etcd_exe, '--only', 'ext4'], {'fronts': 0}],
   ['faults-disks', 'release', [files('disks_test.py'), etcd_exe]],
 ]

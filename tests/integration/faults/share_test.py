@@ -1,0 +1,50 @@
+"""A member's data survives each step that renames a directory or reads the log, on a model of a shared folder
+(harness/odd_share.c).
+
+Arguments: etcd, etcdctl, etcdutl, that library."""
+import shutil
+import sys
+
+from harness.cluster import debian_etcd
+from harness.origins import Stopped, shown, write
+from harness.programs import run
+from harness.snapshots import Tools
+from harness.verdict import leave
+
+TOOLS = Tools(*sys.argv[1:4])
+SHARE = {"LD_PRELOAD": sys.argv[4]}
+
+
+def serves_on(member, binary, revision):
+    """Returns the revision after one more write."""
+    member.binary, member.environment = binary, SHARE if binary == TOOLS.etcd else {}
+    member.start().wait_healthy()
+    assert shown(member)[0] == revision
+    return write(member, 1)
+
+
+def main():
+    with Stopped(debian_etcd()) as cluster, cluster.logs_on_failure():
+        member, = cluster.members
+        revision = 1
+        for _ in range(2):
+            revision = serves_on(member, debian_etcd(), revision)
+            member.stop()
+            revision = serves_on(member, TOOLS.etcd, revision)
+            member.kill()
+            revision = serves_on(member, TOOLS.etcd, revision)
+            snapshot = TOOLS.save(member, member.dir + ".db")
+            member.stop()
+            run(TOOLS.utl, "export", "--data-dir", member.dir, "--target-version=3.4", environment=SHARE)
+        shutil.rmtree(member.dir)
+        run(TOOLS.utl, "snapshot", "restore", snapshot, "--data-dir", member.dir, environment=SHARE)
+        revision = serves_on(member, TOOLS.etcd, revision)
+        member.stop()
+        run(TOOLS.ctl, "backup", "--data-dir", member.dir, "--backup-dir", member.dir + ".backup",
+            environment=SHARE | {"ETCDCTL_API": "2"})
+        member.dir += ".backup"
+        serves_on(member, TOOLS.etcd, revision)
+
+
+if __name__ == "__main__":
+    leave(main())
