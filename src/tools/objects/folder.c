@@ -324,9 +324,11 @@ static bool describe(DIR *listing, char *name, struct objects_entry *ret_entry)
     return true;
 }
 
-static err folder_list(struct objects *self, const char *folder, const char *after,
+static err folder_list(struct objects *self, const char *folder, const char *stem,
+                       const char *after,
                        err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx)
 {
+    CHECK(!stem || !*stem);
     AUTO(close_fd) int top = -1;
     TRY(open_top(self, "list", folder, &top));
     AUTO(close_dir) DIR *listing = open_listing(top, *folder ? folder : ".");

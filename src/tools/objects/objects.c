@@ -109,6 +109,28 @@ err objects_keys(struct objects *self, struct objects_keys *ret_keys)
     return OK;
 }
 
+void objects_pin_key(struct objects *self, const uint64_t *id)
+{
+    self->pinned_key = id;
+}
+
+/* *ret_key is NULL if the object is not to be encrypted. */
+static err choose_key(struct objects *self, const char *name, const struct keyring *keyring,
+                      const struct keyring_key **ret_key)
+{
+    const struct keyring_key *key = keyring->writes_plain ? NULL : &keyring->keys[0];
+    if (self->pinned_key && keyring->path) {
+        uint8_t id[KEYRING_ID_BYTES];
+        bytes_put_le64(id, *self->pinned_key);
+        key = keyring_find(keyring, id);
+        if (*self->pinned_key ? !key : !keyring->reads_plain)
+            return objects_fail(self, ERR_ACCESS, "write", name, "its key was removed from %s",
+                                keyring->path);
+    }
+    *ret_key = key;
+    return OK;
+}
+
 static err store_piece(void *ctx, struct bytes piece)
 {
     struct objects_upload *self = ctx;
@@ -121,15 +143,16 @@ err objects_upload_new(struct objects *objects, const char *name,
     TRY(begin_call(objects, "write", name));
     AUTO(keyring_done) struct keyring keyring;
     TRY(load_keys(objects, "write", name, &keyring));
+    const struct keyring_key *key = NULL;
+    TRY(choose_key(objects, name, &keyring, &key));
     AUTO(objects_upload_freep) struct objects_upload *self = calloc(1, objects->kind->upload_bytes);
     CHECK(self);
     self->objects = objects;
     snprintf(self->name, sizeof self->name, "%s", name);
     TRY(objects->kind->upload_begin(self));
-    self->is_encrypted = !keyring.writes_plain;
+    self->is_encrypted = key != NULL;
     if (self->is_encrypted)
-        TRY(encryptor_begin(&self->encryptor, &keyring.keys[0], name,
-                            (struct cipher_sink){store_piece, self}));
+        TRY(encryptor_begin(&self->encryptor, key, name, (struct cipher_sink){store_piece, self}));
     *ret_upload = TAKE(self);
     return OK;
 }
@@ -212,7 +235,15 @@ err objects_list(struct objects *self, const char *folder, const char *after,
     CHECK(self->state);
     if (*folder)
         TRY(begin_call(self, "list", folder));
-    return self->kind->list(self, folder, after, visit, ctx);
+    return self->kind->list(self, folder, NULL, after, visit, ctx);
+}
+
+err objects_list_sparse(struct objects *self, const char *folder, const char *stem,
+                        const char *after,
+                        err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx)
+{
+    TRY(begin_call(self, "list", folder));
+    return self->kind->list(self, folder, stem, after, visit, ctx);
 }
 
 err objects_delete(struct objects *self, const char *name)

@@ -41,7 +41,8 @@ struct objects_settings {
     /* The up to 8 bytes with which every content begins; may be empty. They tell an object without
      * encryption from an encrypted one whose head is destroyed. */
     struct bytes plain_magic;
-    /* Leaves the renewal of credentials to other handles for as long as that is safe. */
+    /* Leaves the renewal of credentials to other handles for as long as that is safe, and waits for
+     * no slow listing. */
     bool is_urgent;
     /* A listing of S3 holds only one page in memory. If the server's pages are out of order, that
      * listing fails with ERR_AGAIN, and later ones hold and sort all names, as without this. */
@@ -81,6 +82,9 @@ struct objects_keys {
 };
 /* What the key file holds now. Fails: ERR_ACCESS. */
 MUST err objects_keys(struct objects *self, struct objects_keys *ret_keys);
+/* Later puts use the key with that ID, or no key for 0, in place of the first of the key file. They
+ * fail with ERR_ACCESS if the file could not read the result. NULL ends this. */
+void objects_pin_key(struct objects *self, const uint64_t *id);
 
 /* The place without a slash at its end, for messages. */
 const char *objects_place(const struct objects *self);
@@ -112,6 +116,12 @@ MUST err objects_get_all(struct objects *self, const char *name, struct buf *con
  * An error from `visit` ends the call and is its result. `visit` may use this handle. */
 MUST err objects_list(struct objects *self, const char *folder, const char *after,
                       err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
+/* The same for a folder from which many objects were deleted. A versioned bucket passes over the
+ * delete marker of each, so this waits for minutes. A bucket lists only the names that begin with
+ * `stem`, which is the only way to limit that work. For a local folder, `stem` must be "". */
+MUST err objects_list_sparse(struct objects *self, const char *folder, const char *stem,
+                             const char *after,
+                             err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
 
 /* Deleting a missing object is no error. */
 MUST err objects_delete(struct objects *self, const char *name);

@@ -11,6 +11,7 @@ struct objects {
     void *state; /* the kind's; NULL until `open` has succeeded */
     bool lacks_keys;
     uint64_t last_key;
+    const uint64_t *pinned_key;
     char failure[1024];
 };
 
@@ -33,7 +34,8 @@ struct objects_kind {
     void (*upload_done)(struct objects_upload *upload);
     err (*get)(struct objects *self, const char *name, err (*take)(void *ctx, struct bytes piece),
                void *ctx);
-    err (*list)(struct objects *self, const char *folder, const char *after,
+    /* `stem` is NULL, except for objects_list_sparse. */
+    err (*list)(struct objects *self, const char *folder, const char *stem, const char *after,
                 err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
     err (*delete)(struct objects *self, const char *name);
     /* May be NULL. Returns whether all are gone; if not, they are deleted one by one. */

@@ -341,6 +341,7 @@ struct listing {
     char *token; /* of the next page; malloc */
     err (*visit)(void *ctx, const struct objects_entry *entry);
     void *ctx;
+    const char *stem;       /* as objects_kind's `list` takes it */
     struct arena arena;     /* of the held names */
     struct s3_listed *held; /* not visited yet; their keys lack the prefix */
     size_t count, cap;
@@ -400,9 +401,9 @@ static err visit_held(struct listing *self, struct objects *objects, const char 
 
 static const char *page_query(const struct listing *self, struct arena *arena)
 {
-    const char *query =
-        arena_printf(arena, "delimiter=%%2F&encoding-type=url&list-type=2&prefix=%s",
-                     s3_escape(self->prefix, "", arena));
+    const char *query = arena_printf(
+        arena, "delimiter=%%2F&encoding-type=url&list-type=2&prefix=%s%s",
+        s3_escape(self->prefix, "", arena), s3_escape(self->stem ? self->stem : "", "", arena));
     if (self->token)
         return arena_printf(arena, "continuation-token=%s&%s", s3_escape(self->token, "", arena),
                             query);
@@ -420,7 +421,15 @@ static err list_page(struct listing *self, struct objects *objects, const char *
     call.name = folder;
     call.request.message.query = page_query(self, &call.arena);
     call.request.root = "ListBucketResult";
-    TRY(call_report(&call, "list", call_send(&call)));
+    call.request.may_be_slow = self->stem && !objects->settings.is_urgent;
+    err result = call_send(&call);
+    if (result.code && self->stem && (call.request.was_silent || call.request.status / 100 == 5))
+        call.request.reason = arena_printf(
+            &call.arena,
+            "%s (a versioned bucket needs the lifecycle rules NoncurrentVersionExpiration and "
+            "ExpiredObjectDeleteMarker, or delete markers slow its listings down)",
+            call.request.reason);
+    TRY(call_report(&call, "list", result));
     const struct s3_document *page = &call.request.document;
     /* A listing that ended early would make the newest objects look lost. */
     if (page->is_truncated &&
@@ -438,13 +447,13 @@ static err list_page(struct listing *self, struct objects *objects, const char *
     return OK;
 }
 
-static err s3_list(struct objects *self, const char *folder, const char *after,
+static err s3_list(struct objects *self, const char *folder, const char *stem, const char *after,
                    err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx)
 {
     const struct bucket *bucket = self->state;
     char prefix[2 * (OBJECTS_NAME_BYTES_MAX + 1) + 1];
     snprintf(prefix, sizeof prefix, "%s%s%s", bucket->settings.prefix, folder, *folder ? "/" : "");
-    struct listing listing = {prefix, after, .visit = visit, .ctx = ctx};
+    struct listing listing = {prefix, after, .visit = visit, .ctx = ctx, .stem = stem};
     arena_init(&listing.arena, 0);
     err result;
     do {

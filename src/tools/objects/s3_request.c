@@ -9,6 +9,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #define ANSWER_BYTES_MAX     (8 << 20) /* 1,000 keys of 1 KiB, each byte escaped */
@@ -16,11 +17,16 @@
 #define PAUSE_MAX_MS         4000
 #define PAUSE_SLICE_MS       100
 #define SLOWEST_BYTES_PER_MS 64
+/* A slow request waits for 10 s, 40 s, 160 s and 10 minutes. With one long wait, a dead connection
+ * would also cost 10 minutes. */
+#define SLOW_GROWTH        4
+#define SLOW_PATIENCES_MAX 20
 
 struct s3_client {
     CURL *curl; /* keeps the connection */
     const struct s3_settings *settings;
     const struct objects_settings *limits;
+    uint64_t slow_ms; /* how long the last attempt at a request that may be slow took */
 };
 
 /* What lasts through all attempts of a request. */
@@ -191,6 +197,9 @@ static uint64_t silence_max_ms(const struct transfer *self)
     uint64_t patience_ms = self->client->limits->patience_ms;
     if (request->only_once)
         return 2000;
+    if (request->may_be_slow)
+        return MIN(MAX(patience_ms / 3, SLOW_GROWTH * self->client->slow_ms),
+                   SLOW_PATIENCES_MAX * patience_ms);
     if (strcmp(request->message.method, "POST") == 0 && request->message.body.len)
         return 10 * patience_ms;
     return patience_ms / 3 + request->message.body.len / SLOWEST_BYTES_PER_MS;
@@ -230,6 +239,9 @@ static err judge_connection(struct attempt *self, CURLcode code)
     const char *what = *self->curl_reason ? self->curl_reason : curl_easy_strerror(code);
     request->reason = arena_printf(request->arena, "%s: %s", self->transfer->client->settings->host,
                                    is_late ? "no answer in time" : what);
+    long sent_bytes = 0;
+    curl_easy_getinfo(self->transfer->client->curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
+    request->was_silent = is_late && sent_bytes && !must_stop(self->transfer);
     self->may_pass = transport_may_pass(code);
     return ERR_UNREACHABLE;
 }
@@ -326,13 +338,16 @@ static err attempt_run(struct attempt *self)
     arena_init(&self->arena, 0);
     buf_init(&self->answer, ANSWER_BYTES_MAX);
     request->status = 0;
+    request->was_silent = false;
     request->etag = request->put_id = "";
     request->document = (struct s3_document){.root = "", .code = "", .message = ""};
     TRY(sign(self, &message));
     configure(self, &message);
     self->silence_max_ms = silence_max_ms(self->transfer);
-    self->moved_at_ms = clock_mono_ms();
+    uint64_t begin_ms = self->moved_at_ms = clock_mono_ms();
     CURLcode code = curl_easy_perform(self->transfer->client->curl);
+    if (request->may_be_slow)
+        self->transfer->client->slow_ms = clock_mono_ms() - begin_ms;
     TRY(self->aborted);
     return code == CURLE_OK ? judge_answer(self) : judge_connection(self, code);
 }
@@ -350,14 +365,16 @@ static void pause_for(const struct transfer *self, uint64_t pause_ms)
 err s3_request_run(struct s3_request *self, struct s3_client *client)
 {
     struct transfer transfer = {.client = client, .request = self};
-    uint64_t since_ms = clock_mono_ms(), pause_ms = PAUSE_FIRST_MS;
+    uint64_t since_ms = clock_mono_ms(), pause_ms = PAUSE_FIRST_MS, longest_wait_ms = 0;
     for (unsigned attempts = 1; !must_stop(&transfer); attempts++) {
         uint64_t taken_bytes = transfer.taken_bytes;
         AUTO(attempt_done) struct attempt attempt = {.transfer = &transfer};
         err result = attempt_run(&attempt);
         if (!attempt.may_pass || self->only_once)
             return result;
-        if (transfer.taken_bytes > taken_bytes) {
+        longest_wait_ms = MAX(longest_wait_ms, attempt.silence_max_ms);
+        bool gets_more_time = self->was_silent && silence_max_ms(&transfer) > longest_wait_ms;
+        if (transfer.taken_bytes > taken_bytes || gets_more_time) {
             since_ms = clock_mono_ms();
             pause_ms = PAUSE_FIRST_MS;
         }

@@ -19,9 +19,11 @@ struct s3_request {
     void *ctx;
     bool only_once;        /* no repeats, and also after the caller has asked to stop */
     bool completes_upload; /* after a conflict S3 demands a new upload, so that is ERR_AGAIN */
+    bool may_be_slow;      /* a server that stays silent gets more time with each attempt */
 
     /* The last answer. Texts are never NULL. */
-    long status; /* 0: none arrived */
+    long status;     /* 0: none arrived */
+    bool was_silent; /* the server had the request, and did not answer in time */
     struct s3_document document;
     const char *etag;
     const char *put_id;

@@ -90,6 +90,17 @@ def silence():
     assert closed in place.having(0.1, AWS_ENDPOINT_URL="http://" + closed).refuses("ERR_UNREACHABLE", "get", "a")
 
 
+def slow_listings():
+    """Two silent attempts use up the patience of any other request."""
+    mock, place = begin()
+    place.do("fill", "many", "12")
+    mock.fail_next("stall", "stall")
+    assert place.having(patience_s=1).do("list-sparse", "many", "00001").count(b"\n") == 2
+    for fault in "stall", s3.error(504, "GatewayTimeout"):
+        mock.fault = lambda request, fault=fault: fault
+        assert "ExpiredObjectDeleteMarker" in place.having(patience_s=0.2).refuses("ERR_UNREACHABLE", "list-sparse", "many", "")
+
+
 def lasting_failures():
     mock, place = begin()
     assert "NoSuchBucket" in Place("s3://other", mock.settings).refuses("ERR_UNREACHABLE", "get", "a")
@@ -186,5 +197,5 @@ def profiles():
 
 
 if __name__ == "__main__":
-    run_cases([contract, passing_failures, lost_answers, silence, lasting_failures, no_conditions, tls_and_encryption,
+    run_cases([contract, passing_failures, lost_answers, silence, slow_listings, lasting_failures, no_conditions, tls_and_encryption,
                batches, profiles, a_conflict_ends_an_upload], at_once=3)

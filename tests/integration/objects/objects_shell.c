@@ -1,5 +1,6 @@
 /* objects_shell PATIENCE_MS PLACE put[-whole] NAME | fill FOLDER COUNT | get NAME | list FOLDER
- * AFTER | delete NAME.... Objects pass through stdin and stdout. SIGTERM asks it to stop. */
+ * AFTER | list-sparse FOLDER STEM | delete NAME.... Objects pass through stdin and stdout. SIGTERM
+ * asks it to stop. */
 #include "base/check.h"
 #include "objects/objects.h"
 
@@ -69,6 +70,8 @@ static err run(struct objects *objects, const char *verb, char **words)
         return objects_get(objects, words[0], print_piece, NULL);
     if (strcmp(verb, "list") == 0)
         return objects_list(objects, words[0], words[1], print_entry, NULL);
+    if (strcmp(verb, "list-sparse") == 0)
+        return objects_list_sparse(objects, words[0], words[1], "", print_entry, NULL);
     size_t count = 0;
     while (words[count])
         count++;
