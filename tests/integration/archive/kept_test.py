@@ -3,6 +3,7 @@
     kept_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP [--record]
 
 tests/data/archive-N holds an archive of format N. Never change such a set: --record is for a new format's.
+archive-1-merged is what two archivers of 0.5.0 have left of the puts of archive_past.put_of, after merging.
 """
 import hashlib
 import os
@@ -10,6 +11,7 @@ import pathlib
 import shutil
 import sys
 
+from harness.archive_past import put_of
 from harness.archives import Archive, check_restore, ttl_of
 from harness.client import Client, rpc
 from harness.cluster import Cluster
@@ -20,6 +22,7 @@ from harness.verdict import leave, run_cases
 TOOLS, BACKUP = Tools(*sys.argv[1:4]), sys.argv[4]
 KEPT = pathlib.Path(__file__).resolve().parents[2] / "data/archive-1"
 SPANS = [(1, "restorable", 2, 5), (1, "gap", 6, 6), (1, "restorable", 7, 8)]
+MERGED_MOMENTS = {5: "2026-12-26T23:22:51.461828+00:00", 11: "2026-12-27T00:22:52.657370+00:00"}
 LARGE = b"." * (1 << 20)
 # As (key, value, create revision, mod revision, version, lease).
 KEYS = {
@@ -69,6 +72,15 @@ def stays_readable():
         check_restore(TOOLS, archive, revision, keys, "--rev", revision)
     with Restored(TOOLS, archive.output) as cluster:
         assert etcdctl(TOOLS.ctl, cluster.members[0], "user", "list", "--command-timeout=60s").stdout == "ann\n"
+
+
+def merged_stays_readable():
+    archive = Archive(BACKUP)
+    shutil.copytree(KEPT.with_name("archive-1-merged"), archive.place)
+    assert archive.spans() == [(1, "restorable", 1, 13)]
+    archive.run("verify", "--max-age=0")
+    for revision, moment in MERGED_MOMENTS.items():
+        check_restore(TOOLS, archive, revision, [put_of(put) for put in range(2, revision + 1)], "--time", moment)
 
 
 def with_checksum(data):
@@ -128,5 +140,5 @@ def foreign_and_missing():
 if __name__ == "__main__":
     if "--record" in sys.argv:
         record()
-    run_cases([stays_readable, damage_is_named, every_object_is_verified, foreign_and_missing])
+    run_cases([stays_readable, merged_stays_readable, damage_is_named, every_object_is_verified, foreign_and_missing])
     leave()

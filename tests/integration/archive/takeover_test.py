@@ -1,4 +1,4 @@
-"""An archive of the previous release is merged, also under kills, and that release still restores from it.
+"""An archive of 0.4.0, which does not merge, is merged, also under kills. That release still restores from it.
 
     takeover_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [CASE...]
 """
@@ -20,13 +20,13 @@ from harness.waiting import wait_for
 
 ETCD, CTL, UTL, BACKUP, LIBRARY, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
-PREVIOUS = foreign.previous("etcd-backup")
+UNMERGING = os.path.join(foreign.program("coracle-6631ab3"), "etcd-backup")
 
 
 def a_week():
     """It has more objects than an archiver lists at once."""
     past = Past(TOOLS, Archive(BACKUP), hours_ago(7 * 24))
-    old = Archive(PREVIOUS, past.archive.place)
+    old = Archive(UNMERGING, past.archive.place)
     for _ in range(7):
         past.go_on(DAY_MS, 18000, archivers=3, batch_max=3)
         past.take_base()
@@ -48,12 +48,12 @@ def a_week():
 
 
 def both_releases_with_encryption():
-    """The previous release writes a week alone, and then goes on beside this one."""
+    """0.4.0 writes a week alone, and then goes on beside this release."""
     new = Archive(BACKUP)
     clock, keys = Orders(os.path.join(new.scratch, "orders"), LIBRARY, "/target"), Path(new.scratch, "keys")
     keys.write_text(os.urandom(32).hex())
     new.environment |= clock.environment | {"BACKUP_KEY_FILE": str(keys)}
-    old, moments, flags = Archive(PREVIOUS, new.place, new.environment), {}, ["--keep=30d", "--check-interval=200ms"]
+    old, moments, flags = Archive(UNMERGING, new.place, new.environment), {}, ["--keep=30d", "--check-interval=200ms"]
     with Cluster(ETCD) as cluster:
         history = History(cluster.members, random.Random(1))
         followers = [old.follow(cluster.endpoints(), *flags)]
@@ -89,7 +89,7 @@ def both_releases_with_encryption():
 def kills():
     """Before each call on a file, in a run that deletes one hour's originals and merges the next hour."""
     past = Past(TOOLS, Archive(BACKUP), hours_ago(48))
-    place, old = past.archive.place, Archive(PREVIOUS, past.archive.place)
+    place, old = past.archive.place, Archive(UNMERGING, past.archive.place)
     past.go_on(2 * HOUR_MS - 1, HOUR_MS // 4, archivers=2, batch_max=2)
     orders = Orders(os.path.join(past.archive.scratch, "orders"), LIBRARY, "/target")
 
