@@ -303,7 +303,7 @@ groups:
           runbook_url: "file:///usr/share/doc/coracle/docs/reference/problems.md#backup"
 
       - alert: EtcdRestorePointsLost
-        expr: coracle_backup_lost_restore_points > 0
+        expr: coracle_backup_lost_restore_points > 0 or max by (job) (coracle_archive_lost_seconds) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -355,6 +355,22 @@ groups:
         annotations:
           summary: "The last restore drill on {{ or $labels.instance $labels.job }} failed."
           runbook_url: "file:///usr/share/doc/coracle/docs/reference/problems.md#drill-failed"
+
+      - alert: EtcdPastDrillFailed
+        expr: max by (job) (coracle_archive_past_drill_failed) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of {{ $labels.job }} restores the present, but not an older moment within its retention."
+          runbook_url: "file:///usr/share/doc/coracle/docs/reference/problems.md#archive-past"
+
+      - alert: EtcdArchiveNotMerged
+        expr: min by (job) (coracle_archive_merge_failed) == 1
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: "No archiver of {{ $labels.job }} can merge old changes, so small objects pile up."
+          runbook_url: "file:///usr/share/doc/coracle/docs/reference/problems.md#archive-merging"
 
       - alert: EtcdDrillSkipped
         expr: min by (job) (coracle_archive_drill_skipped) == 1

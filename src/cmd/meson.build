@@ -114,6 +114,7 @@ backup_exe = executable('etcd-backup', files(
   'backup/days.c',
   'backup/drill.c',
   'backup/drill_compare.c',
+  'backup/drill_past.c',
   'backup/drill_process.c',
   'backup/main.c',
   'backup/moment.c',

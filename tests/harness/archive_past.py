@@ -95,11 +95,19 @@ class Past:
         name = "%s%s/%019d-%019d-%013d-%016x%s" % (TIMELINE, folder, last, after, time_ms, self.rng.getrandbits(64), suffix)
         return self.store(name, after, last, content)
 
-    def store_changes(self, after, last, late_ms=0, skew_ms=0):
-        content = b"".join(record(b"R", varint(late_ms or self.times[revision] + skew_ms)) + put_record(revision)
+    def store_changes(self, after, last, late_ms=0, clock=int):
+        """`clock` turns the true time into the archiver's."""
+        content = b"".join(record(b"R", varint(late_ms or clock(self.times[revision]))) + put_record(revision)
                            for revision in range(after + 1, last + 1))
-        return self.store_range("changes", after, last, late_ms or self.times[last] + skew_ms, content,
+        return self.store_range("changes", after, last, late_ms or clock(self.times[last]), content,
                                 "-late" if late_ms else "")
+
+    def store_batches(self, after, batch_max, clock):
+        """What one archiver writes of the later revisions."""
+        while after < self.revision:
+            last = min(after + self.rng.randint(1, batch_max), self.revision)
+            self.store_changes(after, last, clock=clock)
+            after = last
 
     def write(self, times_ms, archivers=1, batch_max=1, skew_ms=0):
         """A change at each time. Each archiver cuts its objects at other revisions."""
@@ -108,10 +116,7 @@ class Past:
             self.times.append(time_ms)
             self.digests.append(1 << 32 | crc32c(put_record(self.revision)))
         for archiver in range(archivers):
-            last = first
-            while last < self.revision:
-                after, last = last, min(last + self.rng.randint(1, batch_max), self.revision)
-                self.store_changes(after, last, skew_ms=archiver * skew_ms)
+            self.store_batches(first, batch_max, lambda time_ms, shift_ms=archiver * skew_ms: time_ms + shift_ms)
 
     def go_on(self, duration_ms, step_ms, **more):
         self.write(range(self.times[-1] + step_ms, self.times[-1] + duration_ms + 1, step_ms), **more)
@@ -158,6 +163,12 @@ class Past:
             follower.stop()
             assert not follower.log_lines("began a timeline") + follower.log_lines("cannot merge"), follower.log_text()
         return self.names() - before
+
+    def shrink(self):
+        """Merges, and deletes the originals."""
+        with self:
+            self.age(self.merge())
+            self.merge()
 
     def answer_at(self, time_ms, archive=None):
         """The revision that is restored, or the refusal."""

@@ -108,9 +108,9 @@ class Archive:
     def follow(self, endpoints, *flags, **more):
         return Follower(self, endpoints, *flags, **more)
 
-    def run(self, command, *words, status=0):
+    def run(self, command, *words, status=0, **more):
         return run(self.program, command, self.place, *words, status=status,
-                   environment=self.environment | {"TMPDIR": self.scratch})
+                   environment=self.environment | {"TMPDIR": self.scratch}, **more)
 
     def mount(self, name):
         """Lets `place` show the folder of that name, in one step as a mount does. Returns the folder."""

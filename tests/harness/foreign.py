@@ -35,6 +35,7 @@ MAVEN_COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy"
 PROTOBUF = "3.25.5"
 KUBERNETES = "kubernetes-server=1.34.3"
 SEAWEEDFS = "seaweedfs=4.18"
+MINIO = "minio-server=2025.01.20.14.49.07"
 HELM = "kubernetes-helm=3.19"
 PREVIOUS_COMMIT = "9ad6997"  # of the previous release, 0.5.0
 PREVIOUS = "coracle-" + PREVIOUS_COMMIT
@@ -247,6 +248,7 @@ RECIPES = {
     "rust": Recipe(build_rust, "program", contents("rust/Cargo.*", "rust/src/*"), False),
     "kubernetes": conda_programs(KUBERNETES, "kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler"),
     "seaweedfs": conda_programs(SEAWEEDFS, "weed"),
+    "minio": conda_programs(MINIO, "minio"),
     "patroni-4.1.1": python_packages("patroni[etcd3,psycopg2-binary]==4.1.1"),
     "ansible": python_packages("ansible-core==2.19.15", "ansible-lint==26.11.0"),
     "host-services": debian_services("openssh-server", "sudo", "ufw", "firewalld"),

@@ -1,4 +1,4 @@
-"""S3 on loopback: a mock that misbehaves on request, and SeaweedFS. Both check signatures."""
+"""S3 on loopback: a mock that misbehaves on request, SeaweedFS and MinIO. All check signatures."""
 import atexit
 import base64
 import hashlib
@@ -52,6 +52,30 @@ def signature(secret, scope, method, target, headers):
     for step in [*scope.split("/"), text]:
         key = hmac.digest(key, step.encode(), "sha256")
     return key.hex()
+
+
+def call(host, method, target, body=b"", headers=()):
+    """One signed request to the bucket; `target` is "/KEY", "?QUERY" or "". Raises OSError."""
+    now, target = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), "/" + BUCKET + target
+    scope = now[:8] + "/us-east-1/s3/aws4_request"
+    headers = {"host": host, "x-amz-content-sha256": hashlib.sha256(body).hexdigest(), "x-amz-date": now, **dict(headers)}
+    if body:
+        headers["content-md5"] = base64.b64encode(hashlib.md5(body).digest()).decode()
+    headers["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s" % (
+        KEY_ID, scope, ";".join(sorted(headers)), signature(SECRET, scope, method, target, headers))
+    request = urllib.request.Request("http://" + host + target, body or None, headers, method=method)
+    request.add_header("content-type", "application/octet-stream")
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as answer:
+        return answer.read()
+
+
+def make_bucket(server, headers=()):
+    assert server.process.poll() is None, Path(server.dir, "log").read_text()[-3000:]
+    try:
+        call(server.host, "PUT", "", headers=headers)
+    except OSError as failure:
+        return getattr(failure, "code", None) == 409
+    return True
 
 
 def xml(root, *children, **fields):
@@ -290,21 +314,7 @@ class Seaweed:
         self.host = "127.0.0.1:%d" % ports["s3.port"]
         self.secure_endpoint = "https://localhost:%d" % secure_port
         self.settings = settings_for("http://" + self.host)
-        wait_for(self.make_bucket, "SeaweedFS makes a bucket", 3 * PATIENCE_S)
-
-    def make_bucket(self):
-        assert self.process.poll() is None, open(self.dir + "/log").read()[-3000:]
-        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-        scope = now[:8] + "/us-east-1/s3/aws4_request"
-        headers = {"host": self.host, "x-amz-content-sha256": hashlib.sha256().hexdigest(), "x-amz-date": now}
-        headers["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s" % (
-            KEY_ID, scope, ";".join(headers), signature(SECRET, scope, "PUT", "/" + BUCKET, headers))
-        request = urllib.request.Request("http://%s/%s" % (self.host, BUCKET), headers=headers, method="PUT")
-        try:
-            urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S).close()
-        except OSError as failure:
-            return getattr(failure, "code", None) == 409
-        return True
+        wait_for(lambda: make_bucket(self), "SeaweedFS makes a bucket", 3 * PATIENCE_S)
 
     def stop(self):
         self.process.kill()
@@ -312,3 +322,43 @@ class Seaweed:
         shutil.rmtree(self.dir, ignore_errors=True)
         for path in self.sockets:
             path.unlink(missing_ok=True)
+
+
+class Minio:
+    """A real server with one versioned bucket, which locks each version for a day. Skips the test if it cannot be had."""
+
+    def __init__(self):
+        minio = os.path.join(foreign.program("minio"), "minio")
+        self.dir, self.host = tempfile.mkdtemp(prefix="coracle-test-"), "127.0.0.1:%d" % free_ports(1)[0]
+        self.settings = settings_for("http://" + self.host)
+        environment = {"HOME": self.dir, "PATH": os.defpath, "MINIO_ROOT_USER": KEY_ID, "MINIO_ROOT_PASSWORD": SECRET,
+                       "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off",
+                       "MINIO_SCANNER_SPEED": "slowest"}
+        with open(self.dir + "/log", "w") as log:
+            self.process = subprocess.Popen([minio, "server", "--quiet", "--address", self.host, self.dir + "/data"],
+                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
+        atexit.register(self.stop)
+        wait_for(lambda: make_bucket(self, {"x-amz-bucket-object-lock-enabled": "true"}), "MinIO makes a bucket",
+                 3 * PATIENCE_S)
+        rule = xml("Rule", xml("DefaultRetention", Mode="COMPLIANCE", Days=1))
+        self.call("PUT", "?object-lock=", xml("ObjectLockConfiguration", rule, ObjectLockEnabled="Enabled").encode())
+
+    def call(self, *request):
+        return call(self.host, *request)
+
+    def add_delete_markers(self, keys):
+        """Deletes a few objects, and links their metadata under the other keys: requests would take an hour."""
+        top = "%s/data/%s/" % (self.dir, BUCKET)
+        for count, key in enumerate(keys):
+            if count % 50000 == 0:  # ext4 allows 65,000 links
+                self.call("PUT", "/" + key, b"swept")
+                self.call("DELETE", "/" + key)
+                model = top + key + "/xl.meta"
+            else:
+                os.mkdir(top + key)
+                os.link(model, top + key + "/xl.meta")
+
+    def stop(self):
+        self.process.kill()
+        self.process.wait()
+        subprocess.run(["rm", "-rf", self.dir], check=False)

@@ -5,6 +5,7 @@
 #include "base/units.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 /* Clients may have seen revisions that never reached the archive. */
 #define BUMP_MARGIN 1000000000
@@ -20,13 +21,17 @@ const struct flag snapshot_flags[] = {
 };
 #undef O
 
-static int64_t highest_revision(const struct archive_catalog *catalog)
+/* If a timeline was not listed to its end, a second margin covers what follows its newest base. */
+static uint64_t highest_revision(const struct archive_catalog *catalog)
 {
-    int64_t highest = 0;
+    uint64_t highest = 0;
     for (size_t i = 0; i < catalog->count; i++) {
         const struct archive_timeline *timeline = &catalog->timelines[i];
-        if (timeline->span_count && timeline->spans[timeline->span_count - 1].last > highest)
-            highest = timeline->spans[timeline->span_count - 1].last;
+        if (timeline->span_count)
+            highest = MAX(highest, (uint64_t)timeline->spans[timeline->span_count - 1].last);
+        if (timeline->is_cut)
+            highest = MAX(highest, (uint64_t)timeline->bases.items[timeline->bases.count - 1].last +
+                                       BUMP_MARGIN);
     }
     return highest;
 }
@@ -65,7 +70,7 @@ static void tell(struct snapshot_maker *self)
 {
     const struct archive_image *image = &self->image;
     uint64_t behind =
-        (uint64_t)(highest_revision(&self->reading.catalog) - archive_image_last_change(image));
+        highest_revision(&self->reading.catalog) - (uint64_t)archive_image_last_change(image);
     (void)printf("Snapshot saved at %s\n", self->output.path);
     (void)printf("Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64 " keys and %zu leases\n",
                  self->goal.timeline->number, image->goal, image->key_count, image->leases.count);

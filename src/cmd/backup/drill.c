@@ -1,9 +1,11 @@
 #include "backup/drill.h"
 
 #include "backup/drill_compare.h"
+#include "backup/drill_past.h"
 #include "backup/snapshot_maker.h"
 #include "backup/space.h"
 #include "backup/step.h"
+#include "base/check.h"
 #include "base/clock.h"
 #include "io/resources.h"
 #include "offline/files.h"
@@ -15,6 +17,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -145,8 +149,14 @@ static bool start_guard(const struct drill *self, uint64_t data_bytes, struct sp
     return true;
 }
 
+static unsigned readers_max(const struct space_guard *guard)
+{
+    return guard->memory_bytes_max ? 1 + (unsigned)(guard->memory_bytes_max / BYTES_PER_READER)
+                                   : UINT_MAX;
+}
+
 /* Returns the revision, STEP_LACKS_SPACE or -1. */
-static int64_t step_drill(const void *drill)
+static int64_t step_present(const void *drill)
 {
     const struct drill *self = drill;
     struct arena *arena = &self->ctl->arena;
@@ -160,21 +170,35 @@ static int64_t step_drill(const void *drill)
     if (!start_guard(self, reference.probe.size.used_bytes, &guard))
         return STEP_LACKS_SPACE;
     bool has_failed = await_archive(self, &reference, &maker);
-    if (guard.memory_bytes_max &&
-        guard.memory_bytes_max / BYTES_PER_READER < maker.reading.archive.readers)
-        maker.reading.archive.readers = 1 + (unsigned)(guard.memory_bytes_max / BYTES_PER_READER);
+    maker.reading.archive.readers = MIN(maker.reading.archive.readers, readers_max(&guard));
     has_failed = has_failed || snapshot_maker_run(&maker, snapshot, NULL) ||
                  drill_reference_compare(&reference, snapshot, arena);
     err restored = has_failed ? OK : restore_directory(self, snapshot);
     has_failed = has_failed || restored.code;
-    if (!has_failed)
-        (void)printf("The drill has passed. Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64
-                     " keys equal the cluster's\n",
-                     maker.goal.timeline->number, maker.goal.revision, reference.equal_count);
+    if (!has_failed) {
+        self->notes->timeline = maker.goal.timeline->number;
+        self->notes->data_bytes = reference.probe.size.used_bytes;
+        self->notes->equal_count = reference.equal_count;
+    }
     reading_done(&maker.reading);
     if (maker.lacks_space || err_is(restored, ERR_DISK_FULL))
         return STEP_LACKS_SPACE;
     return has_failed ? -1 : reference.probe.revision;
+}
+
+/* Returns 1, STEP_LACKS_SPACE or -1. */
+static int64_t step_past(const void *drill)
+{
+    const struct drill *self = drill;
+    const char *snapshot = arena_printf(&self->ctl->arena, "%s/" SNAPSHOT_NAME, self->scratch);
+    AUTO(space_guard_done) struct space_guard guard = {0};
+    volunteer_for_oom_kill();
+    if (!start_guard(self, self->notes->data_bytes, &guard))
+        return STEP_LACKS_SPACE;
+    enum follow_drill_outcome outcome = drill_past_run(self, snapshot, readers_max(&guard));
+    if (outcome == FOLLOW_DRILL_SKIPPED)
+        return STEP_LACKS_SPACE;
+    return outcome == FOLLOW_DRILL_PASSED ? 1 : -1;
 }
 
 /* ── The scratch folder ─────────────────────────────────────────────────────────────────────── */
@@ -215,7 +239,9 @@ static void remove_abandoned(const char *temp_dir)
     globfree(&found);
 }
 
-enum follow_drill_outcome drill_run(struct drill *self)
+/* Returns the step's result, STEP_LACKS_SPACE or -1. */
+static int64_t run_in_scratch(struct drill *self, int64_t (*step)(const void *drill),
+                              uint64_t timeout_ms)
 {
     const char *temp_dir = reading_temp_dir(self->temp_dir);
     remove_abandoned(temp_dir);
@@ -223,14 +249,65 @@ enum follow_drill_outcome drill_run(struct drill *self)
     int folder = mkdtemp(self->scratch) ? open_folder(self->scratch) : -1;
     if (folder < 0) {
         (void)ctl_fail(CTL_ERROR, "cannot make a folder in %s: %s", temp_dir, strerror(errno));
-        return FOLLOW_DRILL_SKIPPED;
+        return STEP_LACKS_SPACE;
     }
     if (flock(folder, LOCK_EX) == 0)
         (void)mkdirat(folder, MARKER_NAME, 0700);
-    int64_t result = step_run(self, step_drill, (int64_t)(self->timeout_ms / MS_PER_S));
+    int64_t result = step_run(self, step, (int64_t)(timeout_ms / MS_PER_S));
     bool is_removed = remove_scratch(self->scratch);
     (void)close(folder);
+    return result > 0 && !is_removed ? -1 : result;
+}
+
+/* ── The two parts ───────────────────────────────────────────────────────────────────────────── */
+
+static enum follow_drill_outcome outcome_of(int64_t result)
+{
     if (result == STEP_LACKS_SPACE)
         return FOLLOW_DRILL_SKIPPED;
-    return result > 0 && is_removed ? FOLLOW_DRILL_PASSED : FOLLOW_DRILL_FAILED;
+    return result > 0 ? FOLLOW_DRILL_PASSED : FOLLOW_DRILL_FAILED;
+}
+
+static enum follow_drill_outcome run_past(struct drill *self, uint64_t timeout_ms)
+{
+    uint64_t failed_ms = self->notes->moment_ms;
+    enum follow_drill_outcome outcome = outcome_of(run_in_scratch(self, step_past, timeout_ms));
+    if (outcome != FOLLOW_DRILL_FAILED)
+        self->notes->moment_ms = outcome == FOLLOW_DRILL_SKIPPED ? failed_ms : 0;
+    return outcome;
+}
+
+/* The store may have been larger then, so a lack of space is no failure. */
+static bool passes_past(struct drill *self, uint64_t spent_ms)
+{
+    uint64_t left_ms = self->timeout_ms - MIN(spent_ms, self->timeout_ms);
+    enum follow_drill_outcome outcome = run_past(self, MAX(left_ms, MS_PER_S));
+    if (outcome == FOLLOW_DRILL_SKIPPED)
+        (void)fputs("Warning: there is no disk space to restore the older moment\n", stderr);
+    if (outcome == FOLLOW_DRILL_FAILED)
+        (void)ctl_fail(
+            CTL_ERROR,
+            "the present restores, but an older moment does not; run etcd-backup verify");
+    return outcome != FOLLOW_DRILL_FAILED;
+}
+
+enum follow_drill_outcome drill_run(struct drill *self)
+{
+    uint64_t begin_ms = clock_mono_ms();
+    if (!self->notes)
+        self->notes = mmap(NULL, sizeof(*self->notes), PROT_READ | PROT_WRITE,
+                           MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(self->notes != MAP_FAILED);
+    if (self->scope == DRILL_PAST)
+        return run_past(self, self->timeout_ms);
+    int64_t revision = run_in_scratch(self, step_present, self->timeout_ms);
+    if (revision <= 0)
+        return outcome_of(revision);
+    if (self->scope == DRILL_BOTH && !passes_past(self, clock_mono_ms() - begin_ms))
+        return FOLLOW_DRILL_FAILED;
+    (void)printf("The drill has passed. Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64
+                 " keys equal the cluster's\n",
+                 self->notes->timeline, revision, self->notes->equal_count);
+    (void)fflush(stdout);
+    return FOLLOW_DRILL_PASSED;
 }

@@ -43,9 +43,10 @@ static _Noreturn void serve(struct drill *drill, int socket)
     sigprocmask(SIG_BLOCK, &signals, NULL);
     (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
     io_background_enter(FOLLOW_YIELDING_NICE);
-    for (uint32_t timeline; read(socket, &timeline, sizeof(timeline)) == sizeof(timeline);) {
+    for (struct follow_drill_order order; read(socket, &order, sizeof(order)) == sizeof(order);) {
         struct follow_drill_result result = {0};
-        drill->timeline = timeline;
+        drill->timeline = order.timeline;
+        drill->scope = order.is_of_past ? DRILL_PAST : DRILL_PRESENT;
         run_captured(drill, &result);
         if (write(socket, &result, sizeof(result)) < 0)
             break;
@@ -74,13 +75,13 @@ int drill_process_start(struct drill_process *self, struct drill *drill)
     return CTL_OK;
 }
 
-struct follow_drill_result drill_process_ask(void *process, uint32_t timeline,
+struct follow_drill_result drill_process_ask(void *process, struct follow_drill_order order,
                                              const atomic_bool *stop)
 {
     const struct drill_process *self = process;
     struct pollfd answer = {.fd = self->socket, .events = POLLIN};
     struct follow_drill_result result;
-    bool is_asked = write(self->socket, &timeline, sizeof(timeline)) > 0;
+    bool is_asked = write(self->socket, &order, sizeof(order)) > 0;
     while (is_asked && !atomic_load(stop) && poll(&answer, 1, FOLLOW_WAIT_MS) <= 0) {
     }
     if (answer.revents && read(self->socket, &result, sizeof(result)) == sizeof(result))

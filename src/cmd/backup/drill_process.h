@@ -16,7 +16,7 @@ struct drill_process {
 /* Thread: the program's, before it has a loop or another thread. Returns an exit code. */
 int drill_process_start(struct drill_process *self, struct drill *drill);
 /* A follow_settings' `drill`. Thread: one at a time. */
-struct follow_drill_result drill_process_ask(void *process, uint32_t timeline,
+struct follow_drill_result drill_process_ask(void *process, struct follow_drill_order order,
                                              const atomic_bool *stop);
 /* Stops a running drill, and gives it a moment to remove its scratch folder. */
 void drill_process_done(struct drill_process *self);

@@ -1,8 +1,11 @@
 #include "backup/snapshot_goal.h"
 
+#include "archive/moment.h"
 #include "backup/moment.h"
+#include "base/units.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 /* Within this time, an idle cluster's follower has noticed a later timeline and written a note. */
 #define NOTICE_MS 60000
@@ -102,6 +105,25 @@ static void warn_of_end(struct reading *reading, const struct archive_span *span
                   reading_time(reading, span->last_ms));
 }
 
+static bool is_past(const struct snapshot_goal *self, const struct archive_span *span)
+{
+    return self->revision == span->last && self->until_ms > span->last_ms;
+}
+
+const struct archive_span *snapshot_goal_span(const struct snapshot_goal *self)
+{
+    const struct archive_timeline *timeline = self->timeline;
+    const struct archive_span *span = archive_timeline_span(timeline, self->revision);
+    if (!span || (span == timeline->spans && self->until_ms < span->first_ms))
+        return NULL;
+    if (span->kind != ARCHIVE_SPAN_RESTORABLE)
+        return span;
+    if (self->until_ms < span->first_ms)
+        return span - 1;
+    return is_past(self, span) && span + 1 < timeline->spans + timeline->span_count ? span + 1
+                                                                                    : span;
+}
+
 static int choose_by_time(struct snapshot_goal *self, struct reading *reading,
                           const struct snapshot_options *options)
 {
@@ -109,8 +131,7 @@ static int choose_by_time(struct snapshot_goal *self, struct reading *reading,
         return CTL_ERROR;
     const struct archive_timeline *timeline = self->timeline;
     struct archive_moment moment = {0};
-    if (timeline &&
-        archive_timeline_moment(timeline, &reading->archive, self->until_ms, &moment).code)
+    if (timeline && archive_moment_find(timeline, &reading->archive, self->until_ms, &moment).code)
         return ctl_fail(CTL_ERROR, "%s", reading->archive.failure);
     if (moment.low && moment.low < moment.high)
         return ctl_fail(
@@ -119,19 +140,22 @@ static int choose_by_time(struct snapshot_goal *self, struct reading *reading,
             " to %" PRId64 ": choose one with --rev",
             moment.low, moment.high);
     self->revision = moment.low;
-    const struct archive_span *span =
-        timeline ? archive_timeline_span(timeline, self->revision) : NULL;
-    if (!span || (span == timeline->spans && self->until_ms < span->first_ms))
+    const struct archive_span *span = timeline ? snapshot_goal_span(self) : NULL;
+    if (!span)
         return ctl_fail(CTL_ERROR, "the archive begins after that time; see etcd-backup list");
-    if (span->kind != ARCHIVE_SPAN_RESTORABLE)
+    if (span->kind != ARCHIVE_SPAN_RESTORABLE ||
+        span != archive_timeline_span(timeline, self->revision))
         return refuse_span(reading, timeline, span);
-    if (self->until_ms < span->first_ms)
-        return refuse_span(reading, timeline, span - 1);
-    bool is_past_span = self->revision == span->last && self->until_ms > span->last_ms;
-    if (is_past_span && span + 1 < timeline->spans + timeline->span_count)
-        return refuse_span(reading, timeline, span + 1);
-    if (is_past_span)
+    if (is_past(self, span))
         warn_of_end(reading, span);
+    if (moment.dispute_ms)
+        (void)fprintf(
+            stderr,
+            "Warning: the archivers' clocks differed by %" PRIu64
+            " seconds, and this snapshot follows the earlier one. "
+            "If that clock was behind, the snapshot is too new: use --time %s instead.\n",
+            (moment.dispute_ms + MS_PER_S / 2) / MS_PER_S,
+            reading_time(reading, self->until_ms - MIN(moment.dispute_ms, self->until_ms)));
     if (moment.next_is_late)
         (void)fputs(
             "Warning: the next changes arrived late. The snapshot lacks them, although "

@@ -165,7 +165,8 @@ struct walk {
     enum archive_kind kind; /* ARCHIVE_START: the walk is over the timelines */
     err (*visit)(void *ctx, const struct archive_name *name);
     void *ctx;
-    err visited; /* the last visit's result */
+    err visited;     /* the last visit's result */
+    int stem_digits; /* of changes: only names that share so many digits with `from` */
 };
 
 static err parse_entry(const struct walk *self, const struct objects_entry *entry,
@@ -199,10 +200,15 @@ static err visit_entry(void *ctx, const struct objects_entry *entry)
 
 static err walk_run(struct walk *self, int64_t from)
 {
-    char after[24] = "";
+    struct objects *objects = self->archive->objects;
+    char after[24] = "", stem[24];
     if (from > 0)
         (void)snprintf(after, sizeof(after), ARCHIVE_REVISION_FORMAT, from);
-    err e = objects_list(self->archive->objects, self->folder, after, visit_entry, self);
+    (void)snprintf(stem, sizeof(stem), ARCHIVE_REVISION_FORMAT, from);
+    stem[self->stem_digits] = '\0';
+    err e = self->kind == ARCHIVE_CHANGES
+                ? objects_list_sparse(objects, self->folder, stem, after, visit_entry, self)
+                : objects_list(objects, self->folder, after, visit_entry, self);
     if (err_is(self->visited, ARCHIVE_ENOUGH))
         return OK;
     return self->visited.code ? self->visited : archive_from_objects(self->archive, e);
@@ -214,6 +220,31 @@ err archive_walk(struct archive *self, uint32_t timeline, enum archive_kind kind
     char folder[ARCHIVE_NAME_BYTES];
     struct walk walk = {self, archive_name_folder(timeline, kind, folder), timeline, kind, visit,
                         ctx};
+    return walk_run(&walk, from);
+}
+
+/* S3 ends a listing only at the end of a prefix. So each listing covers a power of ten revisions,
+ * and there are up to 30 of them until half the stretch's length past its end. */
+err archive_walk_stretch(struct archive *self, uint32_t timeline, int64_t from, int64_t until,
+                         err (*visit)(void *ctx, const struct archive_name *name), void *ctx)
+{
+    char folder[ARCHIVE_NAME_BYTES];
+    struct walk walk = {self,
+                        archive_name_folder(timeline, ARCHIVE_CHANGES, folder),
+                        timeline,
+                        ARCHIVE_CHANGES,
+                        visit,
+                        ctx,
+                        .stem_digits = ARCHIVE_REVISION_DIGITS - 1};
+    int64_t stride = 10, half = (until - from) / 2;
+    for (; stride <= half / 10; stride *= 10)
+        walk.stem_digits--;
+    for (; from - until <= half && from < INT64_MAX - stride; from += stride - from % stride) {
+        TRY(walk_run(&walk, from));
+        if (walk.visited.code)
+            return OK;
+    }
+    walk.stem_digits = 0;
     return walk_run(&walk, from);
 }
 

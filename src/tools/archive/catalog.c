@@ -2,6 +2,12 @@
 
 #include "base/array.h"
 
+#include <sys/param.h>
+
+#define LEAD_SHARE 8 /* of the revisions between two bases; three hours, as a rule */
+#define TRAIL_NAMES \
+    64 /* so many hold names of all archivers; a merged one counts as half of them */
+
 /* ── Paths ──────────────────────────────────────────────────────────────────────────────────── */
 
 /* It takes no object that a merged one replaces, because an archiver may be deleting those. */
@@ -87,7 +93,10 @@ static void find_spans(struct archive_timeline *self)
     self->span_count = 0;
     if (!first)
         return;
-    for (size_t i = self->first_base; i < self->bases.count; i++)
+    if (self->is_cut)
+        last = &self->changes.items[self->changes.count - 1];
+    for (size_t i = self->first_base;
+         i < self->bases.count && self->bases.items[i].last <= last->last; i++)
         span_add_from(self, &self->bases.items[i]);
     if (self->span_count)
         span_add_hole(self, last->last, last->time_ms);
@@ -119,10 +128,17 @@ const struct archive_span *archive_timeline_newest(const struct archive_timeline
     return last_of_kind(self, ARCHIVE_SPAN_RESTORABLE);
 }
 
+bool archive_timeline_has_fall(const struct archive_timeline *self)
+{
+    AUTO(archive_times_done) struct archive_times times = {0};
+    archive_times_add_all(&times, &self->gaps, &self->changes, &self->bases);
+    return archive_times_take_fall(&times, times.count) != 0;
+}
+
 /* ── Loading ────────────────────────────────────────────────────────────────────────────────── */
 
-/* The oldest base whose changes a restore to the horizon has to list. */
-static size_t first_needed_base(const struct archive_names *bases, struct archive_horizon horizon)
+/* The base from which a restore to the horizon begins, or an earlier one if times fall. */
+static size_t base_before(const struct archive_names *bases, struct archive_horizon horizon)
 {
     bool is_by_time = horizon.time_ms != UINT64_MAX;
     size_t first = 0;
@@ -133,8 +149,7 @@ static size_t first_needed_base(const struct archive_names *bases, struct archiv
             break;
         first = i;
     }
-    /* A clock that was set back just before a base shows only in the changes before it. */
-    return is_by_time && first ? first - 1 : first;
+    return first;
 }
 
 static void find_merged(struct archive_timeline *self)
@@ -145,11 +160,23 @@ static void find_merged(struct archive_timeline *self)
             archive_names_add(&self->merged, &self->changes.items[i]);
 }
 
+static int64_t first_needed_revision(const struct archive_timeline *self)
+{
+    int64_t first = INT64_MAX;
+    for (size_t i = self->first_base; i < self->bases.count; i++)
+        first = MIN(first, self->bases.items[i].after);
+    return first;
+}
+
+static bool begins_at_first_base(const struct archive_timeline *self)
+{
+    return self->spans[0].kind == ARCHIVE_SPAN_RESTORABLE &&
+           self->spans[0].first == self->bases.items[self->first_base].last;
+}
+
 static err list_changes(struct archive_timeline *self, struct archive *archive, int64_t last)
 {
-    int64_t from = self->first_base ? INT64_MAX : 0;
-    for (size_t i = self->first_base; i < self->bases.count; i++)
-        from = self->bases.items[i].after < from ? self->bases.items[i].after : from;
+    int64_t from = self->first_base ? first_needed_revision(self) : 0;
     self->changes.count = 0;
     TRY(archive_list_from(archive, self->number, ARCHIVE_CHANGES, from, &self->changes));
     while (self->changes.count && self->changes.items[self->changes.count - 1].last > last)
@@ -158,27 +185,115 @@ static err list_changes(struct archive_timeline *self, struct archive *archive, 
     return OK;
 }
 
+/* The changes between the two bases around a horizon, and a few more on both sides. */
+struct stretch {
+    struct archive_timeline *timeline;
+    int64_t from, until; /* INT64_MAX: there is no later base */
+    uint64_t time_ms;    /* 0: the horizon is a revision */
+    size_t trail;        /* names in a row that lie past both `until` and that time */
+};
+
+static err stretch_add(void *stretch, const struct archive_name *name)
+{
+    struct stretch *self = stretch;
+    archive_names_add(&self->timeline->changes, name);
+    if (name->last <= self->until || name->time_ms <= self->time_ms)
+        self->trail = 0;
+    else
+        self->trail += archive_name_is_merged(name) ? TRAIL_NAMES / 2 : 1;
+    self->timeline->is_cut = self->trail >= TRAIL_NAMES;
+    return self->timeline->is_cut ? ARCHIVE_ENOUGH : OK;
+}
+
+static err stretch_list(struct stretch *self, struct archive *archive)
+{
+    struct archive_timeline *timeline = self->timeline;
+    timeline->changes.count = self->trail = 0;
+    timeline->is_cut = false;
+    if (self->until == INT64_MAX)
+        return archive_list_from(archive, timeline->number, ARCHIVE_CHANGES, self->from,
+                                 &timeline->changes);
+    return archive_walk_stretch(archive, timeline->number, self->from, self->until, stretch_add,
+                                self);
+}
+
+/* A clock that was set back causes a base, and then shows only in the changes before that base. So
+ * the stretch of a moment begins at least an hour before its base, or at the base before. */
+static err stretch_list_with_lead(struct stretch *self, struct archive *archive)
+{
+    const struct archive_names *changes = &self->timeline->changes;
+    const struct archive_name *base = &self->timeline->bases.items[self->timeline->first_base];
+    int64_t earliest = MIN(self->from, base[-1].after);
+    self->from -= (self->from - earliest) / LEAD_SHARE;
+    TRY(stretch_list(self, archive));
+    if (changes->count && changes->items[0].time_ms + ARCHIVE_HOUR_MS < base->time_ms)
+        return OK;
+    self->from = earliest;
+    return stretch_list(self, archive);
+}
+
+/* Fails also: ERR_AGAIN if the stretch leaves any doubt. */
+static err load_stretch(struct archive_timeline *self, struct archive *archive,
+                        struct archive_horizon horizon)
+{
+    bool is_by_time = horizon.time_ms != UINT64_MAX;
+    struct stretch stretch = {self, .until = INT64_MAX,
+                              .time_ms = is_by_time ? horizon.time_ms : 0};
+    for (size_t i = self->bases.count; i-- > 0;) {
+        const struct archive_name *base = &self->bases.items[i];
+        if (base->last <= horizon.revision && base->time_ms <= horizon.time_ms)
+            break;
+        stretch.until = base->last;
+    }
+    /* Among merged names, a base that is dated up to an hour too early shows no fall. */
+    if (is_by_time)
+        horizon.time_ms -= MIN(horizon.time_ms, ARCHIVE_HOUR_MS);
+    self->first_base = base_before(&self->bases, horizon);
+    stretch.from = first_needed_revision(self);
+    TRY(is_by_time && self->first_base ? stretch_list_with_lead(&stretch, archive)
+                                       : stretch_list(&stretch, archive));
+    TRY(archive_list(archive, self->number, ARCHIVE_GAP, &self->gaps));
+    find_merged(self);
+    find_spans(self);
+    bool has_doubt = !begins_at_first_base(self) || last_of_kind(self, ARCHIVE_SPAN_MISSING) ||
+                     (is_by_time && archive_timeline_has_fall(self));
+    return has_doubt ? ERR_AGAIN : OK;
+}
+
 /* A follower may be writing. It stores a base after its changes, and changes after their gap, so
  * the listings go the other way. A listing may also skip a new name and show a still newer one. So
  * if objects seem to be missing, all changes are listed again, as far as they went the first time.
  */
-static err timeline_load(struct archive_timeline *self, struct archive *archive,
-                         struct archive_horizon horizon)
+static err load_to_end(struct archive_timeline *self, struct archive *archive,
+                       struct archive_horizon horizon)
 {
-    TRY(archive_list(archive, self->number, ARCHIVE_BASE, &self->bases));
-    self->first_base = first_needed_base(&self->bases, horizon);
+    self->is_cut = false;
+    self->gaps.count = 0;
+    self->first_base = base_before(&self->bases, horizon);
+    /* A clock that was set back just before a base shows only in the changes before it. */
+    if (horizon.time_ms != UINT64_MAX && self->first_base)
+        self->first_base--;
     TRY(list_changes(self, archive, INT64_MAX));
     TRY(archive_list(archive, self->number, ARCHIVE_GAP, &self->gaps));
     find_spans(self);
-    bool needs_older_base =
-        self->first_base && (self->spans[0].kind != ARCHIVE_SPAN_RESTORABLE ||
-                             self->spans[0].first != self->bases.items[self->first_base].last);
+    bool needs_older_base = self->first_base && !begins_at_first_base(self);
     if (!needs_older_base && !last_of_kind(self, ARCHIVE_SPAN_MISSING))
         return OK;
     self->first_base = 0;
     TRY(list_changes(self, archive, self->spans[self->span_count - 1].last));
     find_spans(self);
     return OK;
+}
+
+static err timeline_load(struct archive_timeline *self, struct archive *archive,
+                         struct archive_horizon horizon)
+{
+    TRY(archive_list(archive, self->number, ARCHIVE_BASE, &self->bases));
+    /* Each listing of a folder reads all its names, so a stretch would save nothing there. */
+    bool tries_stretch = horizon.revision && self->bases.count &&
+                         objects_place_is_url(objects_place(archive->objects));
+    err e = tries_stretch ? load_stretch(self, archive, horizon) : ERR_AGAIN;
+    return err_is(e, ERR_AGAIN) ? load_to_end(self, archive, horizon) : e;
 }
 
 err archive_timeline_relist(struct archive_timeline *self, struct archive *archive, size_t base)
@@ -226,93 +341,6 @@ void archive_catalog_done(struct archive_catalog *self)
         free(self->timelines[i].spans);
     }
     free(self->timelines);
-}
-
-/* ── Times ──────────────────────────────────────────────────────────────────────────────────── */
-
-static void add_times(const struct archive_timeline *self, const struct archive_names *unmerged,
-                      struct archive_times *times)
-{
-    enum { KINDS = 4 };
-    const struct archive_names *const all[KINDS] = {&self->gaps, &self->changes, unmerged,
-                                                    &self->bases};
-    size_t taken[KINDS] = {0};
-    while (true) {
-        const struct archive_name *next = NULL;
-        size_t kind = 0;
-        for (size_t i = 0; i < KINDS; i++) {
-            if (taken[i] < all[i]->count && (!next || all[i]->items[taken[i]].last < next->last)) {
-                next = &all[i]->items[taken[i]];
-                kind = i;
-            }
-        }
-        if (!next)
-            return;
-        archive_times_add(times, next);
-        taken[kind]++;
-    }
-}
-
-static void name_revision(void *names, int64_t revision, uint64_t time_ms, uint64_t digest)
-{
-    archive_names_add(names,
-                      &(struct archive_name){0, ARCHIVE_CHANGES, revision - 1, revision, time_ms});
-}
-
-/* If times fall, one stamp for an hour is too coarse to tell which clock was wrong. So each merged
- * revision of the moment's hour then gets its own. */
-static err load_times(const struct archive_timeline *self, struct archive *archive,
-                      uint64_t time_ms, struct archive_times *times)
-{
-    AUTO(archive_names_done) struct archive_names unmerged = {0};
-    const struct archive_hooks hooks = {.revision = name_revision, .ctx = &unmerged};
-    add_times(self, &unmerged, times);
-    bool has_fall = archive_times_take_fall(times, times->count);
-    for (size_t i = 0; has_fall && i < self->merged.count; i++) {
-        const struct archive_name *merged = &self->merged.items[i];
-        int64_t reached = unmerged.count ? unmerged.items[unmerged.count - 1].last : 0;
-        if (archive_name_hour(merged) != time_ms / ARCHIVE_HOUR_MS || merged->after < reached)
-            continue;
-        err e = archive_replay_one(archive, merged, &hooks);
-        TRY(archive_is_unusable(e) ? OK : e);
-    }
-    add_times(self, &unmerged, times);
-    return OK;
-}
-
-/* A name has only the time of its last revision. The others are in the object. */
-struct refining {
-    struct archive_moment moment;
-    uint64_t time_ms;
-    bool has_passed;
-};
-
-static void refine(void *ctx, int64_t revision, uint64_t time_ms, uint64_t digest)
-{
-    struct refining *self = ctx;
-    self->has_passed |= time_ms > self->time_ms;
-    if (!self->has_passed && revision > self->moment.low && time_ms >= self->moment.floor_ms)
-        self->moment.low = self->moment.high = revision;
-}
-
-err archive_timeline_moment(const struct archive_timeline *self, struct archive *archive,
-                            uint64_t time_ms, struct archive_moment *ret_moment)
-{
-    AUTO(archive_times_done) struct archive_times times = {0};
-    TRY(load_times(self, archive, time_ms, &times));
-    struct refining refining = {archive_times_find(&times, time_ms, archive_now_ms()), time_ms};
-    const struct archive_name *next = holder_of(&self->changes, refining.moment.low + 1);
-    const struct archive_hooks hooks = {.revision = refine, .ctx = &refining};
-    const struct archive_name *merged = archive_names_at(&self->merged, refining.moment.low + 1);
-    if (next && refining.moment.low == refining.moment.high) {
-        if (merged && err_ok(archive_replay_one(archive, merged, &hooks)))
-            next = merged;
-        else
-            TRY(archive_replay_one(archive, next, &hooks));
-    }
-    *ret_moment = refining.moment;
-    ret_moment->next_is_late = next && next->late;
-    return OK;
 }
 
 /* ── Timelines ──────────────────────────────────────────────────────────────────────────────── */

@@ -28,7 +28,8 @@ struct archive_timeline {
     uint32_t number;
     struct archive_names bases, changes, gaps; /* in order */
     struct archive_names merged;               /* those among the changes */
-    size_t first_base;          /* unless it is 0, the changes and spans begin at this base */
+    size_t first_base; /* unless it is 0, the changes and spans begin at this base */
+    bool is_cut;       /* they end some time after the horizon, and the timeline may go on */
     struct archive_span *spans; /* ascending; none if there are no objects */
     size_t span_count, span_cap;
     uint64_t first_ms, last_ms; /* the earliest and the latest time of its objects */
@@ -39,7 +40,7 @@ struct archive_catalog {
     size_t count;
 };
 
-/* The oldest point that a reader will ask for. All zero: it needs the whole archive. */
+/* The point that a reader will ask for. All zero: it needs the whole archive. */
 struct archive_horizon {
     int64_t revision; /* INT64_MAX: the newest */
     uint64_t time_ms; /* UINT64_MAX: the newest */
@@ -64,9 +65,8 @@ const struct archive_span *archive_timeline_newest(const struct archive_timeline
 /* The path ends before `goal` if the changes do. */
 struct archive_path archive_timeline_path(const struct archive_timeline *self, int64_t after,
                                           int64_t goal);
-/* Reads the changes around that time. */
-MUST err archive_timeline_moment(const struct archive_timeline *self, struct archive *archive,
-                                 uint64_t time_ms, struct archive_moment *ret_moment);
+/* Whether some name is dated before that of an earlier revision. */
+bool archive_timeline_has_fall(const struct archive_timeline *self);
 
 /* The last timeline that had begun by that time; NULL. */
 const struct archive_timeline *archive_catalog_timeline_at(const struct archive_catalog *self,

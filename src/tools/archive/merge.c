@@ -1,10 +1,13 @@
 #include "archive/merge.h"
 
+#include "archive/arrivals.h"
 #include "archive/changes.h"
 #include "archive/times.h"
 #include "base/array.h"
 #include "base/map.h"
 #include "base/units.h"
+
+#include <sys/param.h>
 
 /* Earlier releases prefer the small objects. After a day, those lie before the daily base. */
 #define SWEEP_AGE_MS ARCHIVE_DAY_MS
@@ -25,12 +28,14 @@
 struct window {
     uint64_t now_ms, age_ms;
     struct archive_names originals, merged;
+    struct archive_names young; /* a few more, which may hold copies of the last revisions */
 };
 
 static void window_done(struct window *self)
 {
     archive_names_done(&self->originals);
     archive_names_done(&self->merged);
+    archive_names_done(&self->young);
 }
 
 static bool window_is_full(const struct window *self)
@@ -43,8 +48,12 @@ static err window_add(void *window, const struct archive_name *name)
     struct window *self = window;
     uint64_t hour_end_ms = (archive_name_hour(name) + 1) * ARCHIVE_HOUR_MS;
     /* An object from a clock that was years ahead must not hold up all later ones. */
-    if (hour_end_ms + self->age_ms > self->now_ms && name->time_ms < self->now_ms + ARCHIVE_DAY_MS)
-        return ARCHIVE_ENOUGH;
+    bool is_young =
+        hour_end_ms + self->age_ms > self->now_ms && name->time_ms < self->now_ms + ARCHIVE_DAY_MS;
+    if (is_young || self->young.count) {
+        archive_names_add(&self->young, name);
+        return self->young.count == LOOKAHEAD_NAMES ? ARCHIVE_ENOUGH : OK;
+    }
     archive_names_add(archive_name_is_merged(name) ? &self->merged : &self->originals, name);
     return window_is_full(self) ? ARCHIVE_ENOUGH : OK;
 }
@@ -57,7 +66,7 @@ static err check_stop(struct archive_merger *self)
 static err window_load(struct window *self, struct archive_merger *merger, int64_t from)
 {
     self->now_ms = archive_now_ms();
-    self->originals.count = self->merged.count = 0;
+    self->originals.count = self->merged.count = self->young.count = 0;
     TRY(check_stop(merger));
     return archive_walk(merger->archive, merger->timeline, ARCHIVE_CHANGES, from, window_add, self);
 }
@@ -109,7 +118,11 @@ struct piece {
     struct archive_name name; /* timeline 0: the piece is empty */
     struct archive_head head;
     struct buf content;
-    struct map ttls; /* lease ID -> its TTL, in place of a pointer */
+    struct map ttls;     /* lease ID -> its TTL, in place of a pointer */
+    uint64_t key;        /* as objects_last_key */
+    uint64_t first_ms;   /* of its first revision */
+    uint64_t dispute_ms; /* the largest among the revisions of its first original */
+    bool has_fall;       /* a clock went back within it */
 };
 
 static void piece_done(struct piece *self)
@@ -123,11 +136,27 @@ struct piece_reader {
     struct piece *piece;
     struct archive_parser parser;
     struct buf record;
+    struct archive_arrivals *arrivals;
 };
 
 static void keep_record(struct piece_reader *self)
 {
     CHECK(err_ok(buf_append(&self->piece->content, buf_bytes(&self->record))));
+}
+
+static void keep_time(struct piece_reader *self, int64_t revision)
+{
+    struct piece *piece = self->piece;
+    const struct archive_arrival arrival =
+        archive_arrivals_note(self->arrivals, revision, self->parser.time_ms, piece->name.late);
+    if (revision - 1 == piece->name.after)
+        piece->first_ms = arrival.first_ms;
+    else
+        piece->has_fall |= arrival.first_ms + ARCHIVE_SKEW_MS < piece->name.time_ms;
+    piece->name.time_ms = arrival.first_ms;
+    piece->dispute_ms = MAX(piece->dispute_ms, archive_arrival_dispute_ms(arrival));
+    archive_record_revision(arrival.first_ms, &self->record);
+    keep_record(self);
 }
 
 static void keep_change(void *ctx, const struct archive_change *change)
@@ -136,10 +165,8 @@ static void keep_change(void *ctx, const struct archive_change *change)
     struct wire_kv kv;
     if (change->revision <= self->piece->name.after)
         return;
-    if (change->sub == 0) {
-        archive_record_revision(self->parser.time_ms, &self->record);
-        keep_record(self);
-    }
+    if (change->sub == 0)
+        keep_time(self, change->revision);
     CHECK(err_ok(wire_kv_read(change->blob, &kv))); /* the parser has read it */
     archive_record_change(&kv, change->deleted, &self->record);
     keep_record(self);
@@ -162,34 +189,42 @@ static void keep_lease(void *ctx, int64_t id, int64_t ttl_s)
 
 /* Takes the revisions after `after`. Leaves the piece empty if the original is not to be merged. */
 static err piece_read(struct piece *self, struct archive_merger *merger,
-                      const struct archive_name *original, int64_t after)
+                      const struct archive_name *original, int64_t after,
+                      struct archive_arrivals *arrivals)
 {
-    struct objects *objects = merger->archive->objects;
-    struct piece_reader reader = {self, {{keep_change, keep_digest_after, keep_lease, &reader}}};
-    struct objects_keys keys;
+    struct piece_reader reader = {
+        self, {{keep_change, keep_digest_after, keep_lease, &reader}}, .arrivals = arrivals};
     bool is_read;
     self->name = *original;
     self->name.after = after;
     err e = read_object(merger, original, &reader.parser, &self->head, &is_read);
     buf_done(&reader.record);
     TRY(e);
-    TRY(archive_from_objects(merger->archive, objects_keys(objects, &keys)));
-    bool may_change_key = keys.writing && !merger->keeps_keys;
-    if (!is_read || (objects_last_key(objects) != keys.writing && !may_change_key))
+    self->key = objects_last_key(merger->archive->objects);
+    if (!is_read)
         piece_done(self);
     return OK;
 }
 
 /* A restore takes the last TTL in an object, also if the lease's ID was used again after its goal.
  */
-static bool piece_has_room(const struct piece *self, const struct piece *next)
+static bool piece_admits(const struct piece *self, const struct piece *next)
 {
     MAP_FOREACH (slot, &next->ttls) {
         void *ttl = map_get(&self->ttls, slot->key);
         if (ttl && ttl != slot->value)
             return false;
     }
-    return self->content.len + next->content.len <= ARCHIVE_CONTENT_BYTES_MAX;
+    return self->key == next->key &&
+           self->content.len + next->content.len <= ARCHIVE_CONTENT_BYTES_MAX;
+}
+
+/* A witness speaks for its whole merged object, so that ends where a dispute begins or ends. The
+ * two limits differ, or a skew near the limit would end it every second. */
+static bool piece_shares_dispute(const struct piece *self, const struct piece *next)
+{
+    return self->dispute_ms > ARCHIVE_SKEW_MS ? next->dispute_ms > ARCHIVE_SKEW_MS / 2
+                                              : next->dispute_ms <= ARCHIVE_SKEW_MS;
 }
 
 static bool piece_is_continued_by(const struct piece *self, const struct piece *next)
@@ -197,7 +232,8 @@ static bool piece_is_continued_by(const struct piece *self, const struct piece *
     return self->name.last == next->name.after && self->name.late == next->name.late &&
            archive_name_hour(&self->name) == archive_name_hour(&next->name) &&
            self->head.position.cluster_id == next->head.position.cluster_id &&
-           self->head.position.digest == next->head.digest_after && piece_has_room(self, next);
+           self->head.position.digest == next->head.digest_after && piece_admits(self, next) &&
+           piece_shares_dispute(self, next);
 }
 
 static void piece_append(struct piece *self, const struct piece *next)
@@ -206,6 +242,8 @@ static void piece_append(struct piece *self, const struct piece *next)
     if (!self->name.timeline) {
         self->name = next->name;
         self->head = next->head;
+        self->key = next->key;
+        self->dispute_ms = next->dispute_ms;
     } else if (next->name.last > self->name.last) {
         self->name.last = next->name.last;
         self->name.time_ms = next->name.time_ms;
@@ -228,12 +266,16 @@ struct merging {
     uint64_t reached_ms; /* when it arrived; UINT64_MAX: not known, so times may fall */
     int64_t late_last;   /* of the last late original that was passed */
     uint64_t written_bytes, written_hours, last_hour;
+    struct archive_arrivals arrivals; /* of the revisions after `reached` */
+    struct map timed;                 /* IDs of the window's objects that were read for those */
 };
 
 static void merging_done(struct merging *self)
 {
     window_done(&self->window);
     piece_done(&self->output);
+    archive_arrivals_done(&self->arrivals);
+    map_done(&self->timed);
 }
 
 static err flush(struct merging *self)
@@ -248,7 +290,10 @@ static err flush(struct merging *self)
         output->name.id = archive_name_merged_id(&output->name);
         archive_object_encode(&output->name, &output->head, buf_bytes(&output->content), &object);
         buf_done(&output->content);
-        TRY(merger->put(merger->ctx, &output->name, buf_bytes(&object)));
+        objects_pin_key(merger->archive->objects, &output->key);
+        err e = merger->put(merger->ctx, &output->name, buf_bytes(&object));
+        objects_pin_key(merger->archive->objects, NULL);
+        TRY(e);
         merger->written_count++;
         self->written_bytes += object.len;
         self->written_hours += archive_name_hour(&output->name) != self->last_hour;
@@ -274,14 +319,14 @@ static size_t lookahead_end(const struct merging *self)
     return end < count ? end : count;
 }
 
-/* Of the archivers that have seen the next revision, the first has the true time. NULL: none. */
+/* The one with the next revision that a restore would read, unless it is late. NULL: none. */
 static struct archive_name *choose_original(struct merging *self)
 {
     struct archive_name *best = NULL;
     for (size_t i = self->next; i < lookahead_end(self); i++) {
         struct archive_name *name = &self->window.originals.items[i];
         if (name->timeline && name->after <= self->reached &&
-            (!best || (name->late == best->late ? name->time_ms < best->time_ms : best->late)))
+            (!best || (best->late && !name->late)))
             best = name;
     }
     return best;
@@ -289,30 +334,64 @@ static struct archive_name *choose_original(struct merging *self)
 
 /* Names alone must still show where a clock went back, and where the times of a late object end
  * (archive/times.h). So the revisions at these points get a merged object of their own. */
-static bool stands_alone(const struct merging *self, const struct archive_name *original)
+static bool stands_alone(const struct merging *self, const struct piece *piece)
 {
+    const struct archive_name *original = &piece->name;
     const struct archive_name *names = self->window.originals.items;
     bool ends_late = self->late_last == self->reached;
     for (size_t i = self->next; i < lookahead_end(self) && names[i].last <= original->last; i++)
         ends_late |= names[i].late;
-    return (ends_late && !original->late) || original->time_ms + ARCHIVE_SKEW_MS < self->reached_ms;
+    return (ends_late && !original->late) || piece->has_fall ||
+           piece->first_ms + ARCHIVE_SKEW_MS < self->reached_ms;
+}
+
+struct copy_reader {
+    struct archive_arrivals *arrivals;
+    bool is_late;
+};
+
+static void note_arrival(void *ctx, int64_t revision, uint64_t time_ms, uint64_t digest)
+{
+    struct copy_reader *self = ctx;
+    (void)archive_arrivals_note(self->arrivals, revision, time_ms, self->is_late);
+}
+
+/* Learns when the other archivers saw the original's revisions. */
+static err read_copies(struct merging *self, const struct archive_name *original)
+{
+    const struct archive_names *due = &self->window.originals, *young = &self->window.young;
+    size_t end = MIN(self->next + LOOKAHEAD_NAMES, due->count + young->count);
+    archive_arrivals_advance(&self->arrivals, self->reached);
+    for (size_t i = self->next; i < end; i++) {
+        const struct archive_name *copy =
+            i < due->count ? &due->items[i] : &young->items[i - due->count];
+        struct copy_reader reader = {&self->arrivals, copy->late};
+        struct archive_parser parser = {{.revision = note_arrival, .ctx = &reader}};
+        struct archive_head head;
+        bool is_read;
+        if (copy != original && copy->timeline && copy->after < original->last &&
+            !map_put(&self->timed, copy->id, self))
+            TRY(read_object(self->merger, copy, &parser, &head, &is_read));
+    }
+    return OK;
 }
 
 static err take_original(struct merging *self, struct archive_name *original)
 {
     AUTO(piece_done) struct piece piece = {0};
-    TRY(piece_read(&piece, self->merger, original, self->reached));
+    TRY(read_copies(self, original));
+    TRY(piece_read(&piece, self->merger, original, self->reached, &self->arrivals));
     if (!piece.name.timeline) {
         original->timeline = 0; /* another archiver's may do */
         return OK;
     }
-    bool is_alone = stands_alone(self, original);
+    bool is_alone = stands_alone(self, &piece);
     if (is_alone || !piece_is_continued_by(&self->output, &piece) ||
         self->next - self->first >= MERGED_NAMES_MAX)
         TRY(flush(self));
     piece_append(&self->output, &piece);
     self->reached = original->last;
-    self->reached_ms = original->time_ms;
+    self->reached_ms = piece.name.time_ms;
     return is_alone ? flush(self) : OK;
 }
 
@@ -324,11 +403,12 @@ static err pass_original(struct merging *self, const struct archive_name *origin
     if (original->late)
         self->late_last = original->last;
     if (original->after == original->last && self->output.name.timeline)
-        TRY(piece_read(&note, self->merger, original, original->last));
-    if (!piece_has_room(&self->output, &note))
+        TRY(piece_read(&note, self->merger, original, original->last, &self->arrivals));
+    if (!note.name.timeline)
+        return OK;
+    if (!piece_admits(&self->output, &note))
         return flush(self);
-    if (note.name.timeline)
-        piece_append(&self->output, &note);
+    piece_append(&self->output, &note);
     return OK;
 }
 
@@ -359,6 +439,8 @@ static err merge_window(struct merging *self)
     int64_t from = self->merger->merged_revision;
     TRY(window_load(window, self->merger, from));
     self->next = 0;
+    archive_arrivals_done(&self->arrivals);
+    map_done(&self->timed);
     TRY(skip_to(self, from, UINT64_MAX));
     while (self->next < window->originals.count) {
         bool needs_more_names = window_is_full(window) && self->first >= WINDOW_NAMES / 2 &&
@@ -385,42 +467,64 @@ static err merge(struct archive_merger *merger)
 
 /* ── The sweep ──────────────────────────────────────────────────────────────────────────────── */
 
+struct merged_revision {
+    uint64_t digest, time_ms;
+};
+
+/* How an original compares with the merged objects. */
+struct comparison {
+    bool differs; /* in a revision's changes, or it has a much earlier time */
+    uint64_t dispute_ms,
+        last_dispute_ms; /* by how much its times are later: at most, and at its end */
+};
+
 struct sweeping {
     struct archive_merger *merger;
-    /* The digests of the revisions after `after`, as read back from merged objects. */
+    /* The revisions after `after`, as read back from merged objects. */
     int64_t after;
-    uint64_t *digests;
+    struct merged_revision *revisions;
     size_t count, cap;
-    bool differs; /* the original that is being read */
+    struct comparison comparison; /* of the original that is being read */
+    const struct archive_name *witness;
+    uint64_t witness_ms;
     struct archive_names doomed;
 };
 
 static void sweeping_done(struct sweeping *self)
 {
-    free(self->digests);
+    free(self->revisions);
     archive_names_done(&self->doomed);
 }
 
-static void keep_digest(void *ctx, int64_t revision, uint64_t time_ms, uint64_t digest)
+static void keep_revision(void *ctx, int64_t revision, uint64_t time_ms, uint64_t digest)
 {
     struct sweeping *self = ctx;
     if (revision - 1 != self->after + (int64_t)self->count)
         return;
-    self->digests = array_grow(self->digests, self->count, &self->cap, sizeof(digest));
-    self->digests[self->count++] = digest;
+    self->revisions =
+        array_grow(self->revisions, self->count, &self->cap, sizeof(*self->revisions));
+    self->revisions[self->count++] = (struct merged_revision){digest, time_ms};
 }
 
-static void compare_digest(void *ctx, int64_t revision, uint64_t time_ms, uint64_t digest)
+static void compare_revision(void *ctx, int64_t revision, uint64_t time_ms, uint64_t digest)
 {
     struct sweeping *self = ctx;
+    struct comparison *found = &self->comparison;
     uint64_t index = (uint64_t)(revision - 1 - self->after);
-    self->differs |= index >= self->count || self->digests[index] != digest;
+    found->differs |= index >= self->count || self->revisions[index].digest != digest;
+    if (found->differs)
+        return;
+    uint64_t merged_ms = self->revisions[index].time_ms;
+    found->differs = time_ms + ARCHIVE_SKEW_MS < merged_ms;
+    found->last_dispute_ms =
+        archive_arrival_dispute_ms((struct archive_arrival){merged_ms, time_ms});
+    found->dispute_ms = MAX(found->dispute_ms, found->last_dispute_ms);
 }
 
-/* After a failure, no digests are left. */
+/* After a failure, no revisions are left. */
 static err read_back(struct sweeping *self, const struct archive_name *merged)
 {
-    struct archive_parser parser = {{.revision = keep_digest, .ctx = self}};
+    struct archive_parser parser = {{.revision = keep_revision, .ctx = self}};
     struct archive_head head;
     bool is_read;
     if (!self->count)
@@ -438,15 +542,39 @@ static err delete_doomed(struct sweeping *self)
     return OK;
 }
 
-static err sweep_original(struct sweeping *self, const struct archive_name *original)
+/* Returns the original that is not needed as a witness: this one, an earlier one, or NULL. */
+static const struct archive_name *choose_witness(struct sweeping *self,
+                                                 const struct archive_name *original,
+                                                 const struct archive_name *merged)
 {
-    struct archive_parser parser = {{.revision = compare_digest, .ctx = self}};
+    const struct comparison *found = &self->comparison;
+    const struct archive_name *earlier = self->witness;
+    if (original->late || found->dispute_ms <= ARCHIVE_SKEW_MS)
+        return original;
+    /* No other name can stand for a dispute in the merged object before, or within this original.
+     */
+    if (original->after < merged->after ||
+        found->dispute_ms - found->last_dispute_ms > ARCHIVE_SKEW_MS)
+        return NULL;
+    if (found->last_dispute_ms <= self->witness_ms)
+        return original;
+    self->witness = original;
+    self->witness_ms = found->last_dispute_ms;
+    return earlier;
+}
+
+static err sweep_original(struct sweeping *self, const struct archive_name *original,
+                          const struct archive_name *merged)
+{
+    struct archive_parser parser = {{.revision = compare_revision, .ctx = self}};
     struct archive_head head;
     bool is_read;
-    self->differs = false;
+    self->comparison = (struct comparison){0};
     TRY(read_object(self->merger, original, &parser, &head, &is_read));
-    if (is_read && !self->differs)
-        archive_names_add(&self->doomed, original);
+    const struct archive_name *spare =
+        is_read && !self->comparison.differs ? choose_witness(self, original, merged) : NULL;
+    if (spare)
+        archive_names_add(&self->doomed, spare);
     return self->doomed.count == ARCHIVE_DELETIONS_MAX ? delete_doomed(self) : OK;
 }
 
@@ -468,7 +596,7 @@ static err sweep_merged(struct archive_merger *merger, const struct archive_name
         }
         if (!self.count)
             return OK;
-        TRY(sweep_original(&self, original));
+        TRY(sweep_original(&self, original, merged));
     }
     return delete_doomed(&self);
 }

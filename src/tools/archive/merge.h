@@ -7,6 +7,10 @@
  *     found each of its revisions in them with the same digest.
  *  4. Those merged objects are some hours old by then, so a restore or a copy of the archive that
  *     has not listed them has had time to finish.
+ *  5. A merged object has the encryption key of its originals, and gives each revision the earliest
+ *     time of all its copies.
+ *  6. Where the archivers disagree about times, the original that disagrees most with a merged
+ *     object stays as a *witness*. So a restore still warns (archive/moment.h).
  *
  * So archivers need no lock, and a kill leaves nothing to clean up.
  *
@@ -27,7 +31,6 @@ struct archive_merger {
     /* Hears of each object that stays as it is because of the archive's `failure`. */
     void (*on_unreadable)(void *ctx);
     void *ctx;
-    bool keeps_keys; /* the timeline may be of another cluster, which lacks the writing key */
 
     int64_t merged_revision, swept_revision; /* the next run lists from here */
     uint64_t written_count, deleted_count;   /* by the last run */

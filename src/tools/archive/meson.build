@@ -2,6 +2,7 @@ archive_inc = declare_dependency(compile_args: '-I' + inc_root / 'archive')
 archive_deps = [objects_dep, state_dep, crypto_dep, zstd_dep]
 archive_src = files(
   'archive.c',
+  'arrivals.c',
   'catalog.c',
   'changes.c',
   'claim.c',
@@ -10,6 +11,7 @@ archive_src = files(
   'image.c',
   'image_write.c',
   'merge.c',
+  'moment.c',
   'name.c',
   'object.c',
   'prune.c',

@@ -16,6 +16,7 @@
 
 #define ARCHIVE_TIMELINES       "timelines"
 #define ARCHIVE_NAME_BYTES      128
+#define ARCHIVE_REVISION_DIGITS 19
 #define ARCHIVE_REVISION_FORMAT "%019" PRId64
 #define ARCHIVE_TIME_MS_MAX     UINT64_C(8999999999999) /* in the year 2255 */
 

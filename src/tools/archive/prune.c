@@ -146,13 +146,15 @@ static err prune_part(void *ctx, const struct archive_name *part)
     return map_get(&self->dead, part->id) ? delete_object(self, part) : OK;
 }
 
-static err prune(struct pruning *self)
+static err prune(struct pruning *self, uint64_t last_keeper_id)
 {
     TRY(archive_list(self->archive, self->timeline, ARCHIVE_BASE, &self->bases));
     choose_keeper(self);
     if (!self->keeper)
         return OK;
-    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, note_oldest_changes, self));
+    if (!self->has_work && self->keeper->id != last_keeper_id)
+        TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, note_oldest_changes,
+                         self));
     if (!self->has_work)
         return OK;
     TRY(verify_keeper(self));
@@ -165,13 +167,14 @@ static err prune(struct pruning *self)
 }
 
 err archive_prune(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms,
-                  const atomic_bool *stop, uint64_t *deleted)
+                  const atomic_bool *stop, uint64_t *keeper_id, uint64_t *deleted)
 {
     struct pruning self = {archive, timeline, cutoff_ms, stop};
     self.deleted = deleted;
     map_init(&self.dead);
     map_init(&self.seen);
-    err e = prune(&self);
+    err e = prune(&self, *keeper_id);
+    *keeper_id = err_ok(e) && self.keeper ? self.keeper->id : 0;
     map_done(&self.dead);
     map_done(&self.seen);
     archive_names_done(&self.bases);

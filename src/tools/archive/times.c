@@ -27,6 +27,28 @@ void archive_times_add(struct archive_times *self, const struct archive_name *na
     self->stamps[self->count++] = stamp;
 }
 
+void archive_times_add_all(struct archive_times *self, const struct archive_names *gaps,
+                           const struct archive_names *changes, const struct archive_names *bases)
+{
+    enum { KINDS = 3 };
+    const struct archive_names *const all[KINDS] = {gaps, changes, bases};
+    size_t taken[KINDS] = {0};
+    while (true) {
+        const struct archive_name *next = NULL;
+        size_t kind = 0;
+        for (size_t i = 0; i < KINDS; i++) {
+            if (taken[i] < all[i]->count && (!next || all[i]->items[taken[i]].last < next->last)) {
+                next = &all[i]->items[taken[i]];
+                kind = i;
+            }
+        }
+        if (!next)
+            return;
+        archive_times_add(self, next);
+        taken[kind]++;
+    }
+}
+
 void archive_times_done(struct archive_times *self)
 {
     free(self->stamps);
@@ -106,6 +128,7 @@ struct archive_moment archive_times_find(const struct archive_times *self, uint6
                             .time_ms = time_ms,
                             .future_ms =
                                 (time_ms > now_ms ? time_ms : now_ms) + ARCHIVE_CLOCK_SLACK_MS};
+    uint64_t floor_ms = 0;       /* of the revisions after `low` */
     uint64_t later_floor_ms = 0; /* the highest so far of the stamps from after the moment */
     bool is_mixed = false;       /* times have fallen from after the moment to before it */
     bool has_fallen = false;     /* before that, and times have not risen again */
@@ -121,7 +144,7 @@ struct archive_moment archive_times_find(const struct archive_times *self, uint6
         search.end = i + 1;
         if (is_mixed)
             continue;
-        if (rises(stamp, &moment.floor_ms)) {
+        if (rises(stamp, &floor_ms)) {
             moment.low = stamp->revision;
             search.first = i + 1;
         }
@@ -134,8 +157,8 @@ struct archive_moment archive_times_find(const struct archive_times *self, uint6
         moment.high = last_dated_ahead(&search, moment.low);
         return moment;
     }
-    bool was_behind = rises_without(&search, true, moment.floor_ms);
-    bool was_ahead = rises_without(&search, false, moment.floor_ms);
+    bool was_behind = rises_without(&search, true, floor_ms);
+    bool was_ahead = rises_without(&search, false, floor_ms);
     if (was_behind && !was_ahead)
         moment.high = moment.low;
     if (was_ahead && !was_behind)

@@ -25,6 +25,9 @@ struct archive_times {
 
 /* Takes bases, changes and gaps in the order of `last`. */
 void archive_times_add(struct archive_times *self, const struct archive_name *name);
+/* The same for all names of a timeline. */
+void archive_times_add_all(struct archive_times *self, const struct archive_names *gaps,
+                           const struct archive_names *changes, const struct archive_names *bases);
 void archive_times_done(struct archive_times *self);
 
 /* Forgets the oldest `count` stamps. Returns the first revision that is dated before one of them;
@@ -35,8 +38,9 @@ int64_t archive_times_take_fall(struct archive_times *self, size_t count);
  * times fall around the moment, and it is some revision between the two. */
 struct archive_moment {
     int64_t low, high;
-    uint64_t floor_ms; /* of the revisions after `low` */
     bool next_is_late; /* the next revision may have been made by then too */
+    /* If not 0, another follower's times are so much later that `low` came after the moment. */
+    uint64_t dispute_ms;
 };
 
 struct archive_moment archive_times_find(const struct archive_times *self, uint64_t time_ms,

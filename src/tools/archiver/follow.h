@@ -31,6 +31,12 @@ enum follow_drill_outcome {
     FOLLOW_DRILL_SKIPPED, /* this host lacks the disk space or the memory */
 };
 
+struct follow_drill_order {
+    uint32_t timeline;
+    bool is_of_past; /* restores an older moment; else the present, and compares it with the cluster
+                      */
+};
+
 struct follow_drill_result {
     enum follow_drill_outcome outcome;
     char text[ARCHIVE_FAILURE_BYTES];
@@ -57,8 +63,9 @@ struct follow_settings {
     const struct ctl_options *connection;
     uint64_t interval_ms, base_interval_ms, check_interval_ms;
     uint64_t drill_interval_ms; /* 0: no drills */
-    /* Restores the timeline and compares it with the cluster. Returns early once *stop is set. */
-    struct follow_drill_result (*drill)(void *ctx, uint32_t timeline, const atomic_bool *stop);
+    /* Returns early once *stop is set. */
+    struct follow_drill_result (*drill)(void *ctx, struct follow_drill_order order,
+                                        const atomic_bool *stop);
     void *drill_ctx;
     /* Why a member's disk cannot take that object, or NULL. */
     const char *(*space_refusal)(const char *folder, const struct follow_write *write,

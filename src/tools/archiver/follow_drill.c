@@ -2,7 +2,10 @@
  *
  * If a drill cannot run or keeps failing, the driller reads back all that a restore needs. That
  * takes no disk and little memory, and tells the keeper whether a new base would help. Where no
- * drill can run, it also decides whether the archive is healthy. */
+ * drill can run, it also decides whether the archive is healthy.
+ *
+ * After the present, a drill restores an older moment. No new base can bring a lost past back, so
+ * that result goes to a metric of its own, and not to the keeper. */
 #include "archive/health.h"
 #include "archiver/follow.h"
 #include "archiver/follow_metrics.h"
@@ -66,6 +69,25 @@ static void tell(const struct follow_drill_result *result)
     metric_set(&follow_metrics.drill_skipped, result->outcome == FOLLOW_DRILL_SKIPPED);
 }
 
+static void drill_past(struct follow *follow, uint32_t timeline)
+{
+    const struct follow_drill_order order = {timeline, .is_of_past = true};
+    const struct follow_drill_result result =
+        follow->settings.drill(follow->settings.drill_ctx, order, &follow->stopping);
+    if (atomic_load(&follow->stopping))
+        return;
+    if (result.outcome == FOLLOW_DRILL_SKIPPED) {
+        LOGI("skipped the drill of an older moment", LOG_STR("reason", result.text));
+        return;
+    }
+    metric_set(&follow_metrics.past_drill_failed, result.outcome == FOLLOW_DRILL_FAILED);
+    if (result.outcome == FOLLOW_DRILL_PASSED)
+        LOGI("drilled an older moment", LOG_STR("result", result.text));
+    else
+        LOGE("cannot restore an older moment; run etcd-backup verify",
+             LOG_STR("error", result.text), LOG_PROBLEM("archive-past"));
+}
+
 static void drill(struct driller *self, uint64_t epoch, uint32_t timeline)
 {
     struct follow *follow = self->follow;
@@ -74,7 +96,8 @@ static void drill(struct driller *self, uint64_t epoch, uint32_t timeline)
         self->failures = 0;
     self->report = (struct follow_drill_report){
         .epoch = epoch,
-        .result = settings->drill(settings->drill_ctx, timeline, &follow->stopping)};
+        .result = settings->drill(settings->drill_ctx, (struct follow_drill_order){timeline},
+                                  &follow->stopping)};
     if (atomic_load(&follow->stopping))
         return;
     tell(&self->report.result);
@@ -93,6 +116,8 @@ static void drill(struct driller *self, uint64_t epoch, uint32_t timeline)
         follow_set_drill_report(follow, &self->report);
     /* Archivers that began together must not load the disks of all members at once. */
     self->next_ms = clock_mono_ms() + self->pause_ms - seed_new() % (self->pause_ms / 8 + 1);
+    if (outcome == FOLLOW_DRILL_PASSED)
+        drill_past(follow, timeline);
 }
 
 void *follow_driller_main(void *follow)

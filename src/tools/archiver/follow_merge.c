@@ -20,7 +20,7 @@ struct merger {
     struct archive_merger *works; /* one for each timeline */
     size_t work_count, work_cap;
     struct follow_complaints complaints;
-    bool has_told_unreadable; /* in this run */
+    bool has_told_unreadable, was_refused; /* in this run */
 };
 
 static err store(void *ctx, const struct archive_name *name, struct bytes object)
@@ -51,11 +51,10 @@ static struct archive_merger *work_of(struct merger *self, uint32_t timeline)
     return &self->works[self->work_count++];
 }
 
-static err merge_timeline(struct merger *self, uint32_t timeline, bool is_own)
+static err merge_timeline(struct merger *self, uint32_t timeline)
 {
     struct archive_merger *work = work_of(self, timeline);
     bool could_delete = !work->cannot_delete;
-    work->keeps_keys = !is_own;
     err e = archive_merger_run(work);
     if (work->written_count || work->deleted_count)
         LOGI("merged old changes", LOG_UINT("timeline", timeline),
@@ -63,18 +62,20 @@ static err merge_timeline(struct merger *self, uint32_t timeline, bool is_own)
     if (work->cannot_delete && could_delete)
         LOGI("old changes are not merged while the storage refuses deletions",
              LOG_STR("reason", self->archive.failure));
+    self->was_refused |= work->cannot_delete;
     return work->cannot_delete ? OK : e;
 }
 
 static err run_once(struct merger *self, uint32_t own)
 {
     AUTO(archive_names_done) struct archive_names starts = {0};
-    self->has_told_unreadable = false;
+    self->has_told_unreadable = self->was_refused = false;
     TRY(follow_open_archive(self->follow, &self->archive));
     TRY(archive_timelines(&self->archive, &starts));
     for (size_t i = starts.count; i-- > 0;)
         if (starts.items[i].timeline <= own)
-            TRY(merge_timeline(self, starts.items[i].timeline, starts.items[i].timeline == own));
+            TRY(merge_timeline(self, starts.items[i].timeline));
+    metric_set(&follow_metrics.merge_refused, self->was_refused);
     metric_add(&follow_metrics.merges, 1);
     return OK;
 }
@@ -97,6 +98,7 @@ void *follow_merger_main(void *follow)
             continue;
         err e = follow_complain_of_archive(&self.complaints, run_once(&self, timeline),
                                            "cannot merge old changes", &self.archive);
+        metric_set(&follow_metrics.merge_failed, e.code != 0);
         /* Any other failure is likely to last, and each attempt reads an hour's objects. */
         bool may_pass = err_is(e, ERR_UNREACHABLE) || err_is(e, ERR_AGAIN);
         retry_ms = may_pass ? clock_mono_ms() + RETRY_MS : UINT64_MAX;

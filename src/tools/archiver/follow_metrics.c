@@ -56,6 +56,22 @@ struct follow_metrics follow_metrics = {
         {.name = "coracle_archive_drill_skipped",
          .help = "Whether the archiver lacked the disk space or memory for its last drill.",
          .kind = METRIC_GAUGE},
+    .past_drill_failed = {.name = "coracle_archive_past_drill_failed",
+                          .help = "Whether the last drill could not restore its older moment.",
+                          .kind = METRIC_GAUGE},
+    .oldest_time = {.name = "coracle_archive_oldest_restore_point_timestamp_seconds",
+                    .help =
+                        "When the current timeline's oldest base was taken; 0 if there is none.",
+                    .kind = METRIC_GAUGE},
+    .lost = {.name = "coracle_archive_lost_seconds",
+             .help = "How much of the oldest past was deleted although the retention covers it.",
+             .kind = METRIC_GAUGE},
+    .merge_failed = {.name = "coracle_archive_merge_failed",
+                     .help = "Whether the last attempt to merge old changes failed.",
+                     .kind = METRIC_GAUGE},
+    .merge_refused = {.name = "coracle_archive_merge_refused",
+                      .help = "Whether merging pauses because the storage refuses deletions.",
+                      .kind = METRIC_GAUGE},
     .cluster_errors = ERRORS("cluster"),
     .target_errors = ERRORS("target"),
 };
@@ -79,7 +95,8 @@ void follow_metrics_begin(uint64_t interval_ms)
         &m->age,           &m->revision,       &m->base_time,     &m->written_bytes,
         &m->gaps,          &m->timelines,      &m->healthy,       &m->faults,
         &m->prunings,      &m->cluster_errors, &m->target_errors, &m->passed_drills,
-        &m->failed_drills, &m->drill_skipped,  &m->merges};
+        &m->failed_drills, &m->drill_skipped,  &m->merges,        &m->past_drill_failed,
+        &m->oldest_time,   &m->lost,           &m->merge_failed,  &m->merge_refused};
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
         metric_register(all[i]);
     follow_metrics_set_current(clock_mono_ms());

@@ -6,7 +6,8 @@
 struct follow_metrics {
     struct metric age, revision, base_time, written_bytes, gaps, timelines;
     struct metric healthy, faults, prunings, merges, cluster_errors, target_errors;
-    struct metric passed_drills, failed_drills, drill_skipped;
+    struct metric passed_drills, failed_drills, drill_skipped, past_drill_failed;
+    struct metric oldest_time, lost, merge_failed, merge_refused;
 };
 
 extern struct follow_metrics follow_metrics;

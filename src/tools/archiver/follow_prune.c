@@ -1,4 +1,5 @@
-/* The pruner: records the timeline's history and retention, and deletes what is older.
+/* The pruner: records the timeline's history and retention, deletes what is older, and
+ * publishes how far back the timeline reaches.
  *
  * A follower sets the retention only of the timeline that it writes. It prunes that timeline and
  * the earlier ones of its cluster, but none by less than its recorded retention. So a second
@@ -10,6 +11,7 @@
 #include "archiver/follow_metrics.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "io/background.h"
 
 #include <sys/param.h>
@@ -27,6 +29,10 @@ struct pruner {
      */
     struct archive_root_row last_row;
     uint64_t longest_keep_ms; /* that this process has seen recorded for that row's timeline */
+    struct map keeper_ids;    /* timeline -> that of archive_prune, in place of a pointer */
+    /* The oldest moment of the timeline that this process has seen restorable, and that the
+     * retention still covers; 0: none. */
+    uint64_t promised_ms;
 };
 
 static const struct archive_root_row *own_row(const struct pruner *self)
@@ -111,6 +117,36 @@ static err complain(struct pruner *self, err e)
     return follow_complain_of_archive(&self->complaints, e, "cannot prune", &self->archive);
 }
 
+static void prune_timeline(struct pruner *self, uint32_t timeline, uint64_t cutoff_ms,
+                           uint64_t *deleted)
+{
+    uint64_t keeper_id = (uintptr_t)map_remove(&self->keeper_ids, timeline);
+    (void)complain(self, archive_prune(&self->archive, timeline, cutoff_ms, &self->follow->stopping,
+                                       &keeper_id, deleted));
+    if (keeper_id)
+        (void)map_put(&self->keeper_ids, timeline, (void *)(uintptr_t)keeper_id);
+}
+
+/* Pruning leaves a base from before the retention, so no archiver's pruning counts as a loss. */
+static err publish_reach(struct pruner *self)
+{
+    AUTO(archive_names_done) struct archive_names bases = {0};
+    TRY(archive_list(&self->archive, self->mark.timeline, ARCHIVE_BASE, &bases));
+    TRY(archive_confirm(&self->archive));
+    uint64_t now_ms = archive_now_ms(), oldest_ms = now_ms, keep_ms = own_row(self)->keep_ms;
+    for (size_t i = 0; i < bases.count; i++)
+        oldest_ms = MIN(oldest_ms, bases.items[i].time_ms);
+    if (oldest_ms < (self->promised_ms ? self->promised_ms : now_ms))
+        self->promised_ms = oldest_ms;
+    if (self->promised_ms && keep_ms < now_ms)
+        self->promised_ms = MAX(self->promised_ms, now_ms - keep_ms);
+    uint64_t lost_ms =
+        self->promised_ms && oldest_ms > self->promised_ms ? oldest_ms - self->promised_ms : 0;
+    metric_set(&follow_metrics.oldest_time, bases.count ? (int64_t)(oldest_ms / MS_PER_S) : 0);
+    metric_set(&follow_metrics.lost, (int64_t)(lost_ms / MS_PER_S));
+    return OK;
+}
+
 static err prune(struct pruner *self)
 {
     const struct follow_settings *settings = &self->follow->settings;
@@ -124,11 +160,11 @@ static err prune(struct pruner *self)
         uint64_t cutoff_ms = archive_prune_cutoff_ms(
             &bases, archive_now_ms(), MAX(keep_ms, row->keep_ms), settings->base_interval_ms);
         if (is_own(self, row) && cutoff_ms)
-            (void)complain(self, archive_prune(&self->archive, row->timeline, cutoff_ms,
-                                               &self->follow->stopping, &deleted));
+            prune_timeline(self, row->timeline, cutoff_ms, &deleted);
     }
     if (deleted)
         LOGI("pruned the archive", LOG_UINT("objects", deleted));
+    TRY(publish_reach(self));
     metric_add(&follow_metrics.prunings, 1);
     return OK;
 }
@@ -167,11 +203,15 @@ void *follow_pruner_main(void *follow)
         self.mark = follow_queued(self.follow);
         is_wanted |=
             self.mark.timeline != before.timeline || self.mark.history_id != before.history_id;
+        if (self.mark.timeline != before.timeline)
+            self.promised_ms = 0;
         if (!self.mark.run || !(is_wanted || clock_mono_ms() >= next_ms))
             continue;
         err e = complain(&self, run_once(&self));
-        next_ms = clock_mono_ms() + (e.code ? RETRY_MS : PERIOD_MS);
+        /* Another archiver may be taking the first base. */
+        next_ms = clock_mono_ms() + (e.code || !self.promised_ms ? RETRY_MS : PERIOD_MS);
     }
+    map_done(&self.keeper_ids);
     archive_root_done(&self.root);
     archive_done(&self.archive);
     return NULL;

@@ -28,15 +28,9 @@ def in_folder():
     return Past(TOOLS, Archive(BACKUP), hours_ago(48))
 
 
-def in_bucket():
+def in_bucket(hours=48):
     mock = s3.Mock()
-    return Past(TOOLS, Archive(BACKUP, "s3://backups", mock.settings), hours_ago(48), mock)
-
-
-def shrink(past):
-    with past:
-        past.age(past.merge())
-        past.merge()
+    return Past(TOOLS, Archive(BACKUP, "s3://backups", mock.settings), hours_ago(hours), mock)
 
 
 def three_archivers():
@@ -105,7 +99,7 @@ def late_changes():
     past.store_changes(101, 111, late_ms=past.times[111])
     past.go_on(HOUR_MS, MINUTE_MS)
     before = past.archive.rows(), [past.answer_at(time_ms) for time_ms in past.times[45:120:6]]
-    shrink(past)
+    past.shrink()
     assert (past.archive.rows(), [past.answer_at(time_ms) for time_ms in past.times[45:120:6]]) == before
     assert len(past.names()) < 12
 
@@ -121,7 +115,7 @@ def a_clock_is_set_back():
         answers = map(past.answer_at, past.times[90:170:7])
         return [answer if isinstance(answer, int) else "a clock was wrong" in answer and "refused" for answer in answers]
     before = revisions()
-    shrink(past)
+    past.shrink()
     assert revisions() == before and "refused" in before, (revisions(), before)
     assert len(past.names()) < 12
 
@@ -162,7 +156,7 @@ def a_restore_in_progress():
     with concurrent.futures.ThreadPoolExecutor() as pool:
         restoring = pool.submit(reader.snapshot)
         wait_for(lambda: held, "the restore reads changes")
-        shrink(past)
+        past.shrink()
         released = True
     assert not originals & past.names() and "revision 7: 6 keys" in restoring.result()
 
@@ -183,6 +177,7 @@ def deletion_is_forbidden():
         past.age(past.merge())
         follower = past.follow()
         follower.wait_for_log("refuses deletions")
+        wait_for(lambda: follower.metric("merge_refused"), follower.log_text)
         follower.wait_revision(client.put(b"k").header.revision)
         follower.wait_healthy()
         assert not follower.metric('errors_total{side="target"}')
@@ -200,7 +195,68 @@ def a_restore_lists_from_its_base():
     for flags in [], ["--rev", past.revision - 1], ["--time=1h ago"]:
         past.mock.answer_sizes.clear()
         past.archive.snapshot(*flags)
-        assert sum(size for name, size in past.mock.answer_sizes if name.endswith("/changes/")) < 2000
+        assert sum(size for name, size in past.mock.answer_sizes if "/changes/" in name and "-" not in name) < 2000
+
+
+def a_restore_lists_its_day():
+    """A versioned bucket reads the delete markers of all names that a listing could return."""
+    past = in_bucket(8 * 24)
+    for _ in range(6):
+        past.go_on(DAY_MS, 10 * MINUTE_MS)
+        past.take_base()
+    originals = past.names()
+    past.shrink()
+    for revision in range(70, past.revision, 144):
+        for flags in ["--rev", revision], ["--time", "@%d" % (past.times[revision] // 1000)]:
+            past.mock.requests.clear()
+            assert "revision %d:" % revision in (said := past.archive.snapshot(*flags)) and "Warning" not in said, said
+            assert revision + int(said.partition("--bump-revision")[2].split()[0]) >= past.revision + 10**9, said
+            queries = [request.query for request in past.mock.requests if "/changes/" in request.query.get("prefix", "")]
+            markers = sum(name.startswith(query["prefix"]) and name > query.get("start-after", "")
+                          for query in queries for name in originals)
+            assert markers < 1.5 * 144, (flags, markers)
+    past.check(10, starts_member=False)
+
+
+def keys_stay():
+    """Encryption begins, and the key is rotated. Each key alone restores what it did before the merging."""
+    archive, lines, revisions = Archive(BACKUP), ["unencrypted", 32 * "01", 32 * "02"], {}
+    clock, keys = Orders(os.path.join(archive.scratch, "orders"), LIBRARY, "/target"), Path(archive.scratch, "keys")
+    archive.environment["BACKUP_KEY_FILE"] = str(keys)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        for line in lines:
+            keys.write_text("\n".join([line, *set(lines) - {line}]))
+            follower = archive.follow(cluster.endpoints(), "--drill-interval=0", environment=clock.environment)
+            follower.wait_for_log("took a base")
+            for _ in range(4):
+                revisions[line] = client.put(b"k").header.revision
+                follower.wait_revision(revisions[line])
+            if line != lines[-1]:
+                follower.stop()
+        originals = set(archive.files("changes"))
+        for day in 2, 3:
+            clock.set(clock_ns=day * DAY_NS)
+            follower.wait_for_log("merged old changes", count=day - 1)
+        follower.stop()
+    assert len(originals & set(archive.files("changes"))) <= 1  # the first note
+    for line, revision in revisions.items():
+        keys.write_text(line + "\n" + 32 * "03")  # the file must hold a key
+        archive.snapshot("--rev", revision - 1)
+
+
+def stopped_merging_shows():
+    past = in_bucket()
+    past.go_on(HOUR_MS, 10 * MINUTE_MS)
+    clock = Orders(os.path.join(past.archive.scratch, "orders"), LIBRARY, "/target")
+    with past:
+        past.mock.fault = lambda request: s3.error(507, "Full") if request.command == "PUT" and (
+            "/changes/" in request.key and time_of(request.key) < hours_ago(1)) else None
+        follower = past.follow(environment=clock.environment)
+        wait_for(lambda: follower.metric("merge_failed"), follower.log_text)
+        past.mock.fault = lambda request: None
+        clock.set(clock_ns=HOUR_NS)
+        wait_for(lambda: follower.metric("merges_total") and not follower.metric("merge_failed"), follower.log_text)
+        follower.stop()
 
 
 def leases_and_large_values():
@@ -232,6 +288,6 @@ def leases_and_large_values():
 
 if __name__ == "__main__":
     run_cases([three_archivers, late_changes, a_clock_is_set_back, damage, a_restore_in_progress, deletion_is_forbidden,
-               a_restore_lists_from_its_base, leases_and_large_values, hour_by_hour, a_former_timeline],
-              only=CASES, at_once=2)
+               a_restore_lists_from_its_base, leases_and_large_values, hour_by_hour, a_former_timeline,
+               a_restore_lists_its_day, keys_stay, stopped_merging_shows], only=CASES, at_once=2)
     leave()

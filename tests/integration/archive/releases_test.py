@@ -1,20 +1,22 @@
-"""Followers of the previous release and of this one write one archive, and each release restores it.
+"""Followers of the previous release and of this one write and merge one archive, and each release restores it.
 
     releases_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP
 """
+import itertools
 import os
 import random
 import sys
 from pathlib import Path
 
 from harness import foreign
+from harness.archive_past import HOUR_MS, Past, hours_ago
 from harness.archives import Archive, History, check_restore
 from harness.cluster import Cluster
 from harness.snapshots import Tools
 from harness.verdict import leave
 
 
-def main(etcd, ctl, utl, program):
+def in_turns(etcd, ctl, utl, program):
     new = Archive(program)
     old = Archive(foreign.previous("etcd-backup"), new.place)
     with Cluster(etcd) as cluster:
@@ -35,5 +37,23 @@ def main(etcd, ctl, utl, program):
         check_restore(Tools(etcd, ctl, utl), archive, history.revision, history.ranges[history.revision])
 
 
+def merged(etcd, ctl, utl, program):
+    """Either release merges, and either deletes the originals."""
+    programs = foreign.previous("etcd-backup"), program
+    for merger, sweeper in itertools.product(programs, repeat=2):
+        past = Past(Tools(etcd, ctl, utl), Archive(merger), hours_ago(48))
+        past.go_on(3 * HOUR_MS, 60000, archivers=3, batch_max=3)
+        with past:
+            past.age(past.merge())
+            past.archive.program = sweeper
+            past.merge()
+        assert len(past.names()) < 10
+        for archive in (Archive(reader, past.archive.place) for reader in programs):
+            archive.run("verify")
+            past.check(5, archive)
+
+
 if __name__ == "__main__":
-    leave(main(*sys.argv[1:]))
+    in_turns(*sys.argv[1:])
+    merged(*sys.argv[1:])
+    leave()

@@ -17,7 +17,7 @@ import urllib.parse
 from pathlib import Path
 
 from harness import rot
-from harness.archives import DAY_NS, Archive
+from harness.archives import DAY_NS, HOUR_NS, Archive
 from harness.client import Client, attempt, wait_leader
 from harness.cluster import Cluster, free_ports, http_get
 from harness.damage import damage_value
@@ -203,21 +203,26 @@ def members_die(cluster, prometheus):
     backup(second)
 
 
-def archive_stalls(cluster, archive, follower, prometheus):
-    with prometheus.fires("EtcdArchiveFault", "EtcdDrillSkipped"):
+def archive_stalls(cluster, archive, follower, clock, prometheus):
+    with prometheus.fires("EtcdPastDrillFailed"):
+        older = archive.files("bases")
+        archive.run("base", "--endpoints", cluster.endpoints(), "--command-timeout=60s")
+        for path in older:
+            os.truncate(path, 100)
+    with prometheus.fires("EtcdArchiveFault", "EtcdDrillSkipped", "EtcdRestorePointsLost"):
         os.rename(Path(archive.scratch, "temp"), Path(archive.scratch, "away"))
-        os.remove(archive.files("bases")[-1])
+        for path in archive.files("bases"):
+            os.remove(path)
     os.rename(Path(archive.scratch, "away"), Path(archive.scratch, "temp"))
-    with prometheus.fires("EtcdArchiveBehind", "EtcdArchiveUnhealthy"):
+    with prometheus.fires("EtcdArchiveBehind", "EtcdArchiveUnhealthy", "EtcdArchiveNotMerged"):
         os.rename(archive.place, archive.place + ".away")
         Path(archive.place).touch()
+        clock.set(clock_ns=HOUR_NS)
         ctl(cluster.members[0], "put", "unarchived", "1")
     with prometheus.fires("EtcdArchiveDown"):
         follower.kill()
     with prometheus.fires("EtcdDrillFailed", "EtcdDrillOverdue"):
-        clock = Orders(os.path.join(archive.scratch, "orders"), str(BUILD / "tests/harness/disk_fault.so"), "/target")
         clock.set(clock_ns=-9 * DAY_NS)
-        archive.environment |= clock.environment
         archive.run("drill", "--endpoints", cluster.endpoints(), "--metrics-file", Path(cluster.dir, "metrics"), status=1)
 
 
@@ -297,6 +302,8 @@ def main():
     cluster.members[0].flags += ["--trusted-ca-file", AUTHORITY.file]
     archive = Archive(BIN / "etcd-backup")
     Path(archive.scratch, "temp").mkdir()
+    clock = Orders(os.path.join(archive.scratch, "orders"), str(BUILD / "tests/harness/disk_fault.so"), "/target")
+    archive.environment |= clock.environment
     follower = archive.follow(cluster.endpoints(), "--drill-interval=20s", "--temp-dir", Path(archive.scratch, "temp"))
     with cluster, contextlib.closing(Prometheus(cluster, follower)) as prometheus:
         backup(cluster.members[0])
@@ -306,7 +313,7 @@ def main():
         prometheus.silent(*ALERTS)
         for query in dashboard_queries():
             wait_for(functools.partial(prometheus.query, query), f"{query} has data")
-        archive_stalls(cluster, archive, follower, prometheus)
+        archive_stalls(cluster, archive, follower, clock, prometheus)
         bits_flip(cluster, prometheus)
         learners_come(cluster, prometheus)
         data_rots(cluster, prometheus)

@@ -40,7 +40,8 @@ static int64_t oldest_after_pruning(const uint64_t days[BASES], uint64_t cutoff_
         put_base(&archive, i + 1, days[i]);
     atomic_bool stop = false;
     uint64_t deleted = 0;
-    assert_ok(archive_prune(&archive, 1, cutoff_day * ARCHIVE_DAY_MS, &stop, &deleted));
+    assert_ok(
+        archive_prune(&archive, 1, cutoff_day * ARCHIVE_DAY_MS, &stop, &(uint64_t){0}, &deleted));
     AUTO(archive_names_done) struct archive_names left = {0};
     assert_ok(archive_list(&archive, 1, ARCHIVE_BASE, &left));
     assert_int_equal(nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);

@@ -1,0 +1,99 @@
+#include "backup/drill_past.h"
+
+#include "archive/moment.h"
+#include "backup/snapshot_maker.h"
+#include "base/seed.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+/* Pruning or the sweep may delete what the first attempt has listed. */
+#define ATTEMPTS 2
+
+/* Sets the drill's moment, unless it has one that is still due. */
+static err choose_moment(struct drill_notes *notes, struct archive *archive)
+{
+    AUTO(archive_names_done) struct archive_names bases = {0};
+    AUTO(archive_root_done) struct archive_root root = {0};
+    TRY(archive_open(archive));
+    TRY(archive_list(archive, notes->timeline, ARCHIVE_BASE, &bases));
+    uint64_t now_ms = archive_now_ms();
+    uint64_t from_ms = bases.count ? MIN(bases.items[0].time_ms, now_ms) : now_ms;
+    if (archive_root_load(&root, archive).code) /* a restore does not need it */
+        root.count = 0;
+    for (size_t i = 0; i < root.count; i++)
+        if (root.rows[i].timeline == notes->timeline && root.rows[i].keep_ms < now_ms - from_ms)
+            from_ms = now_ms - root.rows[i].keep_ms;
+    if (notes->moment_ms < from_ms || notes->moment_ms > now_ms)
+        notes->moment_ms = from_ms + seed_new() % (now_ms - from_ms + 1);
+    return OK;
+}
+
+static int pass_over(const char *why)
+{
+    (void)fprintf(stderr, "Skipped it, because %s\n", why);
+    return CTL_OK;
+}
+
+static int restore(struct snapshot_maker *maker, uint32_t number, const char *snapshot)
+{
+    struct reading *reading = &maker->reading;
+    struct snapshot_goal *goal = &maker->goal;
+    struct archive_moment moment;
+    (void)fprintf(stderr, "Restoring the older moment %s\n", reading_time(reading, goal->until_ms));
+    if (snapshot_goal_choose_timeline(goal, reading, number) || !goal->timeline ||
+        !goal->timeline->bases.count)
+        return ctl_fail(CTL_ERROR, "timeline %" PRIu32 " has no base", number);
+    if (archive_moment_find(goal->timeline, &reading->archive, goal->until_ms, &moment).code)
+        return ctl_fail(CTL_ERROR, "%s", reading->archive.failure);
+    const struct archive_name *oldest = goal->timeline->bases.items;
+    if (moment.low < moment.high)
+        return pass_over("a clock was wrong then");
+    if (goal->until_ms < oldest->time_ms || moment.low < oldest->last)
+        return pass_over("it lies before the oldest base now");
+    goal->revision = moment.low;
+    const struct archive_span *span = snapshot_goal_span(goal);
+    if (!span)
+        return ctl_fail(CTL_ERROR, "the changes that its base needs are missing");
+    if (span->kind == ARCHIVE_SPAN_GAP)
+        return pass_over("it lies in a recorded gap");
+    if (span->kind != ARCHIVE_SPAN_RESTORABLE)
+        return ctl_fail(CTL_ERROR, "%s", reading_hole(reading, goal->timeline, span));
+    /* Only the revision of the next base is missing, so no span stands for the hole. */
+    if (span != archive_timeline_span(goal->timeline, goal->revision))
+        return pass_over("no revision is known for it");
+    int code = snapshot_maker_run(maker, snapshot, NULL);
+    if (!code)
+        (void)fprintf(stderr, "Restored it as revision %" PRId64 "\n", goal->revision);
+    return code;
+}
+
+static enum follow_drill_outcome attempt(const struct drill *drill, const char *snapshot,
+                                         unsigned readers_max)
+{
+    AUTO(archive_done) struct archive archive;
+    archive_init(&archive, drill->place, &(struct objects_settings){0});
+    if (choose_moment(drill->notes, &archive).code) {
+        (void)ctl_fail(CTL_ERROR, "%s", archive.failure);
+        return FOLLOW_DRILL_FAILED;
+    }
+    struct snapshot_maker maker = {.goal.until_ms = drill->notes->moment_ms, .unknown_ttl_s = 1};
+    int code = reading_open(&maker.reading, drill->ctl, drill->place,
+                            (struct archive_horizon){INT64_MAX, maker.goal.until_ms});
+    maker.reading.archive.readers = MIN(maker.reading.archive.readers, readers_max);
+    if (!code)
+        code = restore(&maker, drill->notes->timeline, snapshot);
+    reading_done(&maker.reading);
+    if (maker.lacks_space)
+        return FOLLOW_DRILL_SKIPPED;
+    return code ? FOLLOW_DRILL_FAILED : FOLLOW_DRILL_PASSED;
+}
+
+enum follow_drill_outcome drill_past_run(const struct drill *drill, const char *snapshot,
+                                         unsigned readers_max)
+{
+    enum follow_drill_outcome outcome = FOLLOW_DRILL_FAILED;
+    for (unsigned i = 0; i < ATTEMPTS && outcome == FOLLOW_DRILL_FAILED; i++)
+        outcome = attempt(drill, snapshot, readers_max);
+    return outcome;
+}
