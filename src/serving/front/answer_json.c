@@ -6,7 +6,10 @@
  *
  * Then this text goes out piece by piece, with the walks' items where the marks are. It holds no
  * other bytes of users, so nothing in it can be taken for a mark. The answer's tail, if it has one,
- * follows in place of the text's last brace. */
+ * follows in place of the text's last brace.
+ *
+ * A first pass only counts the bytes, for Content-Length. The pieces must not be HTTP chunks: etcd
+ * sends an answer as a single chunk, and some clients read no second one. */
 #include "front/answer_internal.h"
 
 #include "base/budget.h"
@@ -22,6 +25,8 @@
 #define TAIL_SLICE_BYTES ((size_t)8 << 10)
 /* About this much is made ahead of a client that does not read. */
 #define AHEAD_BYTES (4 * SLICE_BYTES)
+/* A longer list goes out in chunks, because the first pass might read it from disk once more. */
+#define COUNTED_BYTES_MAX ((size_t)64 << 20)
 
 /* mvccpb.KeyValue{key: "\xff"}, and as JSON. */
 static const uint8_t mark_kv[] = {0x0a, 1, 0xff};
@@ -37,7 +42,8 @@ struct answer_json {
     struct answer_item item;  /* that is written next, */
     bool has_item;            /* if it has been given already */
     bool in_walk;
-    bool begun; /* the response's head is out */
+    bool begun;      /* the first pass is over, and the response's head is out */
+    uint64_t length; /* as counted by that pass */
 };
 
 /* Counts the answer's buffers as unread before they fill. An HTTP/2 client can ask for lists much
@@ -116,6 +122,15 @@ static err take_text(struct answer_json *self, struct answer_part *parts, bool *
     return OK;
 }
 
+/* Counts most of a value without encoding it: base64 makes four bytes of three. Returns the rest,
+ * which is empty only if the value is. */
+static struct bytes count_value(struct answer_json *self, struct bytes value)
+{
+    size_t triples = value.len ? (value.len - 1) / 3 : 0;
+    self->length += 4 * triples;
+    return bytes_of(value.data, value.len - 3 * triples);
+}
+
 static err write_item(struct answer *self, const struct mvcc_view *view,
                       const struct answer_item *item)
 {
@@ -133,7 +148,7 @@ static err write_item(struct answer *self, const struct mvcc_view *view,
     kv.version = shown.version;
     kv.lease = shown.lease;
     if (!walk->options.keys_only) {
-        kv.value = field_of_bytes(stored.value);
+        kv.value = field_of_bytes(json->begun ? stored.value : count_value(json, stored.value));
         kv.lease = stored.lease;
     }
     if (json->items++)
@@ -186,6 +201,18 @@ static err fill(struct answer *self, const struct mvcc_view *view, unsigned *bud
     return *ret_end && self->tail.len ? write_tail(self, ret_end) : OK;
 }
 
+static void count_piece(struct answer *self, bool is_last)
+{
+    struct answer_json *json = self->json;
+    json->length += json->out.len;
+    buf_clear(&json->out);
+    if (!is_last && self->walk_bytes <= COUNTED_BYTES_MAX)
+        return;
+    request_begin_json(self->request, is_last ? json->length : HTTP_LENGTH_UNKNOWN);
+    *json = (struct answer_json){.text = json->text, .out = json->out, .begun = true};
+    self->filling = NULL;
+}
+
 bool answer_json_run(struct request *request)
 {
     struct answer *self = request->data;
@@ -213,11 +240,12 @@ bool answer_json_run(struct request *request)
         request_break_json(request, e);
         return false;
     }
+    if (!json->begun) {
+        count_piece(self, end);
+        return true;
+    }
     if (json->out.len < SLICE_BYTES && !end)
         return true;
-    if (!json->begun)
-        request_begin_json(request, end ? json->out.len : HTTP_LENGTH_UNKNOWN);
-    json->begun = true;
     http_response_body(request->exchange, buf_bytes(&json->out));
     buf_clear(&json->out);
     if (end)

@@ -355,7 +355,7 @@ def lists_that_nobody_reads(address, cluster):
     yield
     with hb.connect(address) as s:
         s.sendall(listing)
-        got = read_until(s, lambda got: got.endswith(b"\r\n0\r\n\r\n"))
+        got = read_until(s, lambda got: got.endswith(b'"count":"40"}'))
         assert len(got) > 53000000 and got.count(b'"mod_revision"') == 40, len(got)
     for s in connections:
         s.close()

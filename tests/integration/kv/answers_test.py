@@ -169,7 +169,7 @@ def lease_lists(binary):
             assert (left.ID, left.grantedTTL, list(left.keys)) == (lease, 600, keys)
             url = "http://%s/v3/lease/timetolive" % member.client
             with urllib.request.urlopen(url, b'{"ID":%d,"keys":true}' % lease, 60) as answer:
-                assert answer.chunked == (count * width > 100000), (count, width)
+                assert not answer.chunked, (count, width)
                 left = json.load(answer)
             assert (left["ID"], left["grantedTTL"]) == (str(lease), "600")
             assert left.get("keys", []) == [b64(key) for key in keys]

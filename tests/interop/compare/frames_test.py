@@ -106,6 +106,19 @@ def json_frames(theirs, ours):
             assert seen == expected and "end" in seen, (call.__name__, path, requests[0], seen, expected)
 
 
+def long_json_answers(theirs, ours):
+    """They are one chunk, or have a length. The values have each kind of base64's padding."""
+    everything = {"key": b64("a"), "range_end": b64("z")}
+    reads = [everything, everything | {"keys_only": True}, everything | {"sort_target": "MOD"}, {"key": b64("large")}]
+    for path, request in [*(("range", read) for read in reads), ("txn", {"success": [{"request_range": r} for r in reads]})]:
+        answers = []
+        for member in theirs, ours:
+            _, *chunks = framing.json_http1(member, "/v3/kv/" + path, json.dumps(request).encode())
+            assert len(chunks) == 1, (member.binary, request, list(map(len, chunks)))
+            answers.append(json.loads(chunks[0]) | {"header": None})
+        assert answers[0] == answers[1], request
+
+
 def traffic(member):
     metrics = member.metrics()
     return [metrics["etcd_network_client_grpc_%s_bytes_total" % way] for way in ("received", "sent")]
@@ -127,7 +140,8 @@ def main():
         members = theirs.members + ours.members
         for member in members:
             fill(member)
-        return run_cases([only_messages_count_as_traffic, grpc_frames, json_frames], *members, only=sys.argv[3:])
+        return run_cases([only_messages_count_as_traffic, grpc_frames, json_frames, long_json_answers], *members,
+                         only=sys.argv[3:])
 
 
 if __name__ == "__main__":
