@@ -29,6 +29,7 @@ struct keep_alive {
     struct slot *ring;
     uint32_t cap;          /* a power of two, or 0 */
     uint32_t first, count; /* the numbers of the unanswered renewals; they wrap around */
+    uint32_t owed;         /* a stop waits for so many of them */
     bool is_paused;
     bool has_ended;          /* no further message is taken */
     enum grpc_status status; /* with which the stream ends after its last answer */
@@ -124,8 +125,9 @@ static void take_reply(struct request *request, const struct replica_reply *repl
             return;
         }
         send_answer(request, slot);
+        self->owed -= self->owed > 0;
     }
-    request->owes_answer = self->count > 0;
+    request->owes_answer = self->owed > 0;
     if (self->count == 0)
         ring_free(self);
     go_on(request);
@@ -168,6 +170,13 @@ static void release(struct request *request)
     free(request->data);
 }
 
+/* A busy stream always has a renewal in flight. So of those that come during a stop, only a
+ * stream's first is awaited, and those of a finished POST. */
+static bool delays_stop(const struct request *request, uint32_t number)
+{
+    return !request->front->conns.shutting_down || number == 0 || !request_can_pause(request);
+}
+
 void lease_keep_alive(struct request *request, const ProtobufCMessage *message)
 {
     int64_t id = ((const Etcdserverpb__LeaseKeepAliveRequest *)message)->id;
@@ -194,7 +203,10 @@ void lease_keep_alive(struct request *request, const ProtobufCMessage *message)
     uint32_t number = self->first + self->count++;
     *slot_of(self, number) =
         (struct slot){.lease_id = id, .revision = front_view(request->front)->mvcc->revision};
-    request->owes_answer = true;
+    if (delays_stop(request, number)) {
+        self->owed = self->count;
+        request->owes_answer = true;
+    }
     front_renew_lease(request, id, number, take_reply);
     if (window_is_full(request) || !request_writable(request))
         pause_stream(request);

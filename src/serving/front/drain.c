@@ -5,10 +5,10 @@
  * member. But a stream may also have been opened for a single renewal, which must not fail. */
 static bool is_endless(const struct request *request)
 {
-    if (request->state == REQUEST_AT_CORE || request->state == REQUEST_WAITING ||
-        (request->state == REQUEST_OPEN && request->owes_answer))
-        return false;
-    return request->credit == CREDIT_RESTS || (request->method && request->method->client_streams);
+    if (!request->method || !request->method->client_streams)
+        return request->credit == CREDIT_RESTS && request->state != REQUEST_AT_CORE;
+    bool awaits_handler = request->state == REQUEST_WAITING || request->serve_held;
+    return request->state == REQUEST_ANSWERED || !(awaits_handler || request->owes_answer);
 }
 
 static bool is_drained(const struct front_conn *conn)

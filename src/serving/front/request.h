@@ -76,7 +76,7 @@ struct request {
     bool source_pending;  /* rpc holds the answer's data source, which may outlive the call */
     bool wants_leader;    /* a stream that ends if there is no leader for long */
     bool streaming;       /* an exchange whose response has begun */
-    bool owes_answer;     /* a stream that stays open while the core works on its messages */
+    bool owes_answer;     /* a stream with a message whose answer a stop waits for */
     bool needs_room;      /* its next proposal counts against the quota */
     bool until_swept;     /* a physical compaction: answered when it has finished */
     bool hides_codes;     /* errors have the code Unknown, but for a deadline and ERR_DECLINED */
