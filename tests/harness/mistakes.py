@@ -221,7 +221,7 @@ def exported_variable(s):
 
 def misspelt_variable(s):
     s.settings[s.three]["QUOTA_BACKEND_BYTE"] = "8000000000"
-    s.names(s.on(s.three), "warn", "notice", "ETCD_QUOTA_BACKEND_BYTE is no setting")
+    s.names(s.on(s.three), "warn", "notice", "ETCD_QUOTA_BACKEND_BYTE is not a known setting")
 
 
 def file_of_another_host(s):
@@ -308,17 +308,17 @@ def peer_port_on_loopback(s):
 
 def other_token(s):
     s.settings[s.three]["INITIAL_CLUSTER_TOKEN"] = "etcd-cluster-3"
-    s.names(s.all_wait, "fail", "cluster-id", "etcd3  would found", "--initial-cluster-token differs")
+    s.names(s.all_wait, "fail", "cluster-id", "etcd3  would bootstrap", "--initial-cluster-token differs")
 
 
 def other_list(s):
     s.settings[s.three]["INITIAL_CLUSTER"] = "etcd3=http://192.168.0.13:2380"
-    s.names(s.all_wait, "fail", "cluster-id", "etcd3  would found", "--initial-cluster is etcd3=")
+    s.names(s.all_wait, "fail", "cluster-id", "etcd3  would bootstrap", "--initial-cluster is etcd3=")
 
 
 def client_port_in_the_list(s):
     s.settings[s.one]["INITIAL_CLUSTER"] = s.settings[s.one]["INITIAL_CLUSTER"].replace("13:2380", "13:2379")
-    s.names(s.all_wait, "fail", "cluster-id", "would found another cluster", "etcd3=http://192.168.0.13:2379")
+    s.names(s.all_wait, "fail", "cluster-id", "would bootstrap another cluster", "etcd3=http://192.168.0.13:2379")
 
 
 def name_unknown_on_one_host(s):

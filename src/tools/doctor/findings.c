@@ -65,12 +65,12 @@ void findings_add(struct findings *self, struct finding finding)
         self->items = ARENA_ARRAY(self->arena, struct finding *, FINDINGS_MAX);
     if (self->count == FINDINGS_MAX) {
         struct finding *last = self->items[FINDINGS_MAX - 1];
-        *last = (struct finding){finding.level > last->level ? finding.level : last->level,
-                                 "more",
-                                 "doctor",
-                                 "further findings are left out",
-                                 "",
-                                 ""};
+        *last = (struct finding){.level = finding.level > last->level ? finding.level : last->level,
+                                 .rule = "more",
+                                 .subject = "doctor",
+                                 .text = "further findings are left out",
+                                 .remedy = "",
+                                 .problem = ""};
         return;
     }
     finding.rule = findings_tame(self->arena, finding.rule);

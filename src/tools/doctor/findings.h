@@ -18,8 +18,8 @@ struct finding {
     const char *subject;
     const char *text;
     const char *remedy; /* NULL: none */
-    const char
-        *problem; /* its identifier (base/log.h); NULL: findings_add derives it from the rule */
+    /* Its identifier (base/log.h). If NULL, findings_add derives it from the rule. */
+    const char *problem;
 };
 
 struct findings {

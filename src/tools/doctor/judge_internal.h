@@ -42,9 +42,12 @@ static inline void review_say_problem(const struct review *self, const Doctorpb_
 {
     bool is_warning = problem->severity == DOCTORPB__PROBLEM__SEVERITY__WARNING;
     findings_add(self->out,
-                 (struct finding){is_warning ? FINDING_WARN : FINDING_FAIL, problem->rule,
-                                  problem->name[0] ? problem->name : "cluster", problem->text,
-                                  problem->remedy, problem->kind});
+                 (struct finding){.level = is_warning ? FINDING_WARN : FINDING_FAIL,
+                                  .rule = problem->rule,
+                                  .subject = problem->name[0] ? problem->name : "cluster",
+                                  .text = problem->text,
+                                  .remedy = problem->remedy,
+                                  .problem = problem->kind});
 }
 
 static inline bool review_is_own_host(const struct review *self, const char *name)
