@@ -70,7 +70,7 @@ void findings_add(struct findings *self, struct finding finding)
                                  .subject = "doctor",
                                  .text = "further findings are left out",
                                  .remedy = "",
-                                 .problem = ""};
+                                 .problem = "more"};
         return;
     }
     finding.rule = findings_tame(self->arena, finding.rule);
