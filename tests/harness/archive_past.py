@@ -121,9 +121,9 @@ class Past:
     def go_on(self, duration_ms, step_ms, **more):
         self.write(range(self.times[-1] + step_ms, self.times[-1] + duration_ms + 1, step_ms), **more)
 
-    def take_base(self):
+    def take_base(self, clock=int):
         self.archive.snapshot()
-        self.store_range("bases", self.revision, self.revision, self.times[-1], Path(self.archive.output).read_bytes())
+        self.store_range("bases", self.revision, self.revision, clock(self.times[-1]), Path(self.archive.output).read_bytes())
 
     def __enter__(self):
         member = self.cluster.members[0]

@@ -13,7 +13,7 @@ const struct flag drill_flags[] = {
         "folder with disk space for two base snapshots; by default $TMPDIR, or else /var/tmp"),
     STRING_FLAG(O, wait, "wait", "1m",
                 "how long the archive may take to reach the cluster's state"),
-    STRING_FLAG(O, timeout, "drill-timeout", "6h", "timeout of the whole drill"),
+    STRING_FLAG(O, timeout, "drill-timeout", "6h", "timeout of each of the drill's two restores"),
     STRING_FLAG(O, metrics, "metrics-file", "", "file for Prometheus metrics"),
     INT_FLAG(O, timeline, "timeline", "0", "timeline to restore, if several could be meant"),
     {0},

@@ -5,7 +5,6 @@
 #include "backup/snapshot_maker.h"
 #include "backup/space.h"
 #include "backup/step.h"
-#include "base/check.h"
 #include "base/clock.h"
 #include "io/resources.h"
 #include "offline/files.h"
@@ -17,7 +16,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -82,8 +80,9 @@ static int await_archive(const struct drill *self, const struct drill_reference 
         bool is_last = clock_mono_ms() >= until_ms;
         *goal =
             (struct snapshot_goal){.revision = reference->probe.revision, .until_ms = UINT64_MAX};
-        if (reading_open(reading, self->ctl, self->place,
-                         (struct archive_horizon){goal->revision, UINT64_MAX}) ||
+        if (reading_open(
+                reading, self->ctl, self->place,
+                (struct archive_horizon){goal->revision, UINT64_MAX, .needs_ends = true}) ||
             snapshot_goal_choose_timeline(goal, reading, self->timeline))
             return CTL_ERROR;
         if (goal->timeline && check_owner(reading, goal->timeline, &reference->probe))
@@ -240,8 +239,7 @@ static void remove_abandoned(const char *temp_dir)
 }
 
 /* Returns the step's result, STEP_LACKS_SPACE or -1. */
-static int64_t run_in_scratch(struct drill *self, int64_t (*step)(const void *drill),
-                              uint64_t timeout_ms)
+static int64_t run_in_scratch(struct drill *self, int64_t (*step)(const void *drill))
 {
     const char *temp_dir = reading_temp_dir(self->temp_dir);
     remove_abandoned(temp_dir);
@@ -253,13 +251,13 @@ static int64_t run_in_scratch(struct drill *self, int64_t (*step)(const void *dr
     }
     if (flock(folder, LOCK_EX) == 0)
         (void)mkdirat(folder, MARKER_NAME, 0700);
-    int64_t result = step_run(self, step, (int64_t)(timeout_ms / MS_PER_S));
+    int64_t result = step_run(self, step, (int64_t)(self->timeout_ms / MS_PER_S));
     bool is_removed = remove_scratch(self->scratch);
     (void)close(folder);
     return result > 0 && !is_removed ? -1 : result;
 }
 
-/* ── The two parts ───────────────────────────────────────────────────────────────────────────── */
+/* ── The two parts ──────────────────────────────────────────────────────────────────────────── */
 
 static enum follow_drill_outcome outcome_of(int64_t result)
 {
@@ -268,22 +266,22 @@ static enum follow_drill_outcome outcome_of(int64_t result)
     return result > 0 ? FOLLOW_DRILL_PASSED : FOLLOW_DRILL_FAILED;
 }
 
-static enum follow_drill_outcome run_past(struct drill *self, uint64_t timeout_ms)
+static enum follow_drill_outcome run_past(struct drill *self)
 {
     uint64_t failed_ms = self->notes->moment_ms;
-    enum follow_drill_outcome outcome = outcome_of(run_in_scratch(self, step_past, timeout_ms));
+    enum follow_drill_outcome outcome = outcome_of(run_in_scratch(self, step_past));
     if (outcome != FOLLOW_DRILL_FAILED)
         self->notes->moment_ms = outcome == FOLLOW_DRILL_SKIPPED ? failed_ms : 0;
     return outcome;
 }
 
 /* The store may have been larger then, so a lack of space is no failure. */
-static bool passes_past(struct drill *self, uint64_t spent_ms)
+static bool passes_past(struct drill *self)
 {
-    uint64_t left_ms = self->timeout_ms - MIN(spent_ms, self->timeout_ms);
-    enum follow_drill_outcome outcome = run_past(self, MAX(left_ms, MS_PER_S));
+    enum follow_drill_outcome outcome = run_past(self);
     if (outcome == FOLLOW_DRILL_SKIPPED)
         (void)fputs("Warning: there is no disk space to restore the older moment\n", stderr);
+    /* The playbooks' backups.py looks for the first three words, and then only warns. */
     if (outcome == FOLLOW_DRILL_FAILED)
         (void)ctl_fail(
             CTL_ERROR,
@@ -293,17 +291,14 @@ static bool passes_past(struct drill *self, uint64_t spent_ms)
 
 enum follow_drill_outcome drill_run(struct drill *self)
 {
-    uint64_t begin_ms = clock_mono_ms();
     if (!self->notes)
-        self->notes = mmap(NULL, sizeof(*self->notes), PROT_READ | PROT_WRITE,
-                           MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(self->notes != MAP_FAILED);
+        self->notes = step_share(sizeof(*self->notes));
     if (self->scope == DRILL_PAST)
-        return run_past(self, self->timeout_ms);
-    int64_t revision = run_in_scratch(self, step_present, self->timeout_ms);
+        return run_past(self);
+    int64_t revision = run_in_scratch(self, step_present);
     if (revision <= 0)
         return outcome_of(revision);
-    if (self->scope == DRILL_BOTH && !passes_past(self, clock_mono_ms() - begin_ms))
+    if (self->scope == DRILL_BOTH && !passes_past(self))
         return FOLLOW_DRILL_FAILED;
     (void)printf("The drill has passed. Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64
                  " keys equal the cluster's\n",

@@ -5,8 +5,8 @@
 #include <sys/param.h>
 
 #define LEAD_SHARE 8 /* of the revisions between two bases; three hours, as a rule */
-#define TRAIL_NAMES \
-    64 /* so many hold names of all archivers; a merged one counts as half of them */
+/* So many names in a row include every archiver's. A merged name counts as half of them. */
+#define TRAIL_NAMES 64
 
 /* ── Paths ──────────────────────────────────────────────────────────────────────────────────── */
 
@@ -290,7 +290,7 @@ static err timeline_load(struct archive_timeline *self, struct archive *archive,
 {
     TRY(archive_list(archive, self->number, ARCHIVE_BASE, &self->bases));
     /* Each listing of a folder reads all its names, so a stretch would save nothing there. */
-    bool tries_stretch = horizon.revision && self->bases.count &&
+    bool tries_stretch = horizon.revision && !horizon.needs_ends && self->bases.count &&
                          objects_place_is_url(objects_place(archive->objects));
     err e = tries_stretch ? load_stretch(self, archive, horizon) : ERR_AGAIN;
     return err_is(e, ERR_AGAIN) ? load_to_end(self, archive, horizon) : e;

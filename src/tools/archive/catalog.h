@@ -44,6 +44,7 @@ struct archive_catalog {
 struct archive_horizon {
     int64_t revision; /* INT64_MAX: the newest */
     uint64_t time_ms; /* UINT64_MAX: the newest */
+    bool needs_ends;  /* of all timelines, so none may be cut */
 };
 
 /* archive_catalog_done is due also after a failure. Fails also: ERR_NOT_FOUND without timelines. */

@@ -473,9 +473,9 @@ struct merged_revision {
 
 /* How an original compares with the merged objects. */
 struct comparison {
-    bool differs; /* in a revision's changes, or it has a much earlier time */
-    uint64_t dispute_ms,
-        last_dispute_ms; /* by how much its times are later: at most, and at its end */
+    bool differs;             /* in a revision's changes, or it has a much earlier time */
+    uint64_t dispute_ms;      /* the most by which one of its times is later */
+    uint64_t last_dispute_ms; /* that of its last revision */
 };
 
 struct sweeping {
@@ -551,8 +551,7 @@ static const struct archive_name *choose_witness(struct sweeping *self,
     const struct archive_name *earlier = self->witness;
     if (original->late || found->dispute_ms <= ARCHIVE_SKEW_MS)
         return original;
-    /* No other name can stand for a dispute in the merged object before, or within this original.
-     */
+    /* No witness shows a dispute in the merged object before, or one that ends in here. */
     if (original->after < merged->after ||
         found->dispute_ms - found->last_dispute_ms > ARCHIVE_SKEW_MS)
         return NULL;

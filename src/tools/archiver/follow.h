@@ -33,8 +33,7 @@ enum follow_drill_outcome {
 
 struct follow_drill_order {
     uint32_t timeline;
-    bool is_of_past; /* restores an older moment; else the present, and compares it with the cluster
-                      */
+    bool is_of_past; /* of an older moment, and not of the present */
 };
 
 struct follow_drill_result {

@@ -23,13 +23,16 @@ def ask(archive, time_ms):
     return None if done.returncode else int(re.search(r"revision (\d+):", done.stdout)[1]), "clock" in done.stderr
 
 
-def play(past, error_ms, first, last, count=4):
+def play(past, error_ms, first, last, count=4, takes_bases=False):
     """The clock is wrong from one revision to another, of a change each minute."""
+    def clock(time_ms):
+        return time_ms + error_ms * (first <= 1 + (time_ms - past.times[1]) // MINUTE_MS <= last)
+
     for _ in range(4):
         after = past.revision
         past.go_on(HOUR_MS, MINUTE_MS, archivers=2, batch_max=4, skew_ms=30)
-        past.store_batches(after, 4, lambda ms: ms + error_ms * (first <= 1 + (ms - past.times[1]) // MINUTE_MS <= last))
-        past.take_base()
+        past.store_batches(after, 4, clock)
+        past.take_base(clock if takes_bases else int)
     edges = [revision for revision in (first - 1, first, last, last + 1) if 2 <= revision < past.revision]
     moments = [past.times[revision] + past.rng.choice([10, MINUTE_MS - 1000])
                for revision in edges + past.rng.sample(range(2, past.revision), count)]
@@ -80,7 +83,7 @@ def random_errors():
         past.rng.seed(seed)
         error_ms = past.rng.choice([-1, -1, 1]) * past.rng.choice([0, 10000, 5 * MINUTE_MS, HOUR_MS, 8 * HOUR_MS])
         first = past.rng.randrange(-30, 200)
-        tally += play(past, error_ms, first, first + past.rng.choice([0, 1, 5, 50, 100, 300]), 10)
+        tally += play(past, error_ms, first, first + past.rng.choice([0, 1, 5, 50, 100, 300]), 10, seed >= SEEDS // 2)
     return tally
 
 
