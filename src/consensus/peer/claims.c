@@ -146,4 +146,5 @@ void peer_claims_done(struct peers *self)
         uint64_t number = LIST_ENTRY(node, struct served, node)->number;
         claim_served_free((struct claim_served *)(void *)served_take(&self->claims, number));
     }
+    served_list_done(&self->claims);
 }

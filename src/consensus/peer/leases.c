@@ -27,7 +27,7 @@
 #define LINES_MAX        256u
 #define LINE_WAIT_MS     20
 #define LINES_UNANSWERED 64u /* that the timer opens: fewer than the reserved descriptors */
-#define QUEUE_MAX        16384u
+#define QUEUE_MAX        LEASE_FORWARDS_MAX
 #define SERVED_MAX       4096u
 #define BODY_BYTES_MAX   ((size_t)64 << 10)
 #define ANSWER_KEYS_MAX  ((size_t)8 << 20) /* bytes of keys in an answer */
@@ -65,6 +65,7 @@ struct peer_leases {
     struct peers *peers;
     struct list renewals, others; /* the queue, of struct question */
     unsigned queued;
+    uint64_t leader_id;         /* of all questions in the queue and on the lines */
     struct list finished;       /* likewise, for the next input stage */
     struct io_timer wait_timer; /* runs while renewals are queued */
     struct line lines[LINES_MAX];
@@ -255,26 +256,27 @@ static void line_run(struct line *self)
     }
 }
 
-static void keep_only(struct peer_leases *self, struct list *queue, uint64_t leader_id)
+static void give_up_queue(struct peer_leases *self, struct list *queue)
 {
-    LIST_FOREACH_SAFE (node, after, queue) {
-        struct question *question = LIST_ENTRY(node, struct question, node);
-        if (question->what.leader_id == leader_id)
-            continue;
-        list_remove(node);
+    struct list *node;
+    while ((node = list_pop(queue))) {
         self->queued--;
-        question_end(self, question, ERR_UNREACHABLE);
+        question_end(self, LIST_ENTRY(node, struct question, node), ERR_UNREACHABLE);
     }
 }
 
-/* Drops questions for former leaders, which may hang and whose answers are no longer needed. */
-static void give_up_others(struct peer_leases *self, uint64_t leader_id)
+/* Drops the questions for a former leader, which may hang and whose answers are no longer needed.
+ */
+static void turn_to(struct peer_leases *self, uint64_t leader_id)
 {
-    keep_only(self, &self->renewals, leader_id);
-    keep_only(self, &self->others, leader_id);
+    if (leader_id == self->leader_id)
+        return;
+    self->leader_id = leader_id;
+    give_up_queue(self, &self->renewals);
+    give_up_queue(self, &self->others);
     for (unsigned i = 0; i < LINES_MAX; i++) {
         struct line *line = &self->lines[i];
-        if (!line->question || line->question->what.leader_id == leader_id)
+        if (!line->question)
             continue;
         peer_conn_close(TAKE(line->conn));
         line_end(line, ERR_UNREACHABLE);
@@ -284,10 +286,9 @@ static void give_up_others(struct peer_leases *self, uint64_t leader_id)
 void peers_ask_leases(struct peers *self, const struct replica_lease_forward *asks, size_t count)
 {
     struct peer_leases *leases = self->leases;
-    if (count)
-        give_up_others(leases, asks[count - 1].leader_id);
     bool is_watched = !list_empty(&leases->renewals);
     for (size_t i = 0; i < count; i++) {
+        turn_to(leases, asks[i].leader_id);
         struct question *question = calloc(1, sizeof(*question));
         CHECK(question);
         question->what = asks[i];

@@ -13,7 +13,7 @@ void served_list_init(struct served_list *self, unsigned max)
 static void take(struct served_list *self, struct served *served)
 {
     list_remove(&served->node);
-    self->count--;
+    (void)map_remove(&self->by_number, served->number);
     if (served->exchange)
         http_exchange_set_data(served->exchange, NULL);
 }
@@ -25,6 +25,7 @@ void served_list_done(struct served_list *self)
         take(self, served);
         free(served);
     }
+    map_done(&self->by_number);
 }
 
 void served_keep(struct served_list *self, struct served *served, struct http_exchange *exchange)
@@ -34,20 +35,16 @@ void served_keep(struct served_list *self, struct served *served, struct http_ex
     served->exchange = exchange;
     served->number = ++self->number;
     list_push(&self->waiting, &served->node);
-    self->count++;
+    (void)map_put(&self->by_number, served->number, served);
     http_exchange_set_data(exchange, &served->serving);
 }
 
 struct served *served_take(struct served_list *self, uint64_t number)
 {
-    LIST_FOREACH (node, &self->waiting) {
-        struct served *served = LIST_ENTRY(node, struct served, node);
-        if (served->number != number)
-            continue;
+    struct served *served = map_get(&self->by_number, number);
+    if (served)
         take(self, served);
-        return served;
-    }
-    return NULL;
+    return served;
 }
 
 void served_left(struct serving *serving)

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/list.h"
+#include "base/map.h"
 #include "rpc/http.h"
 
 #include <stdbool.h>
@@ -26,7 +27,8 @@ struct served {
 
 struct served_list {
     struct list waiting;
-    unsigned count, max;
+    struct map by_number;
+    unsigned max;
     uint64_t number; /* of the last one */
 };
 
@@ -35,7 +37,7 @@ void served_list_init(struct served_list *self, unsigned max);
 void served_list_done(struct served_list *self);
 static inline bool served_list_is_full(const struct served_list *self)
 {
-    return self->count == self->max;
+    return self->by_number.count == self->max;
 }
 /* Not where the list is full. Gives it its number. */
 void served_keep(struct served_list *self, struct served *served, struct http_exchange *exchange);

@@ -260,7 +260,9 @@ static void group_free(struct read_group *group)
 
 void barriers_release(struct replica *self)
 {
-    struct read_group **at = &self->barriers.groups;
+    struct read_group **at = self->barriers.unseen;
+    if (!at || self->barriers.seen_index != self->published.index)
+        at = &self->barriers.groups;
     while (*at) {
         struct read_group *group = *at;
         bool waits = group->index > self->published.index;
@@ -274,7 +276,8 @@ void barriers_release(struct replica *self)
         barriers_answer(self, &group->waiting, OK);
         group_free(group);
     }
-    self->barriers.groups_end = at;
+    self->barriers.groups_end = self->barriers.unseen = at;
+    self->barriers.seen_index = self->published.index;
 }
 
 /* The core's own barriers are about the leader that was asked. Clients' go on to the new one. */
@@ -306,6 +309,7 @@ static void expire_list(struct replica *self, struct barrier_list *list)
 
 void barriers_expire(struct replica *self)
 {
+    self->barriers.unseen = NULL;
     expire_list(self, &self->barriers.collecting);
     size_t before = self->barriers.flying.count;
     expire_list(self, &self->barriers.flying);
@@ -326,6 +330,7 @@ void barriers_fail_all(struct replica *self, err error)
         group_free(group);
     }
     self->barriers.groups_end = &self->barriers.groups;
+    self->barriers.unseen = NULL;
 }
 
 void barriers_free(struct replica *self)

@@ -30,6 +30,10 @@ struct barriers {
     uint64_t round_sent_ms;
     struct read_group *groups; /* oldest first */
     struct read_group **groups_end;
+    /* The groups before this link had to wait at seen_index. They are looked at again when more is
+     * applied, and at each tick. NULL: none. */
+    struct read_group **unseen;
+    uint64_t seen_index;
     unsigned reads_failed, reads_slow;
     /* The core's own barrier, behind replica_view.is_behind. */
     bool catch_up_asked;

@@ -55,6 +55,7 @@ void decline_heard(struct replica *self, const struct raft_message *message)
 
 void decline_tick(struct replica *self)
 {
+    self->decline.has_swept = false;
     if (self->leading && raft_conf(self->raft)->voters.count == 1)
         self->decline.silent_ticks = 0;
     else if (self->decline.silent_ticks < patience_ticks(self))
@@ -64,7 +65,9 @@ void decline_tick(struct replica *self)
 void decline_run(struct replica *self)
 {
     self->decline.catches_up &= barriers_is_behind(self);
-    if (!decline_is_due(self))
+    bool had_swept = self->decline.has_swept && !self->stopping;
+    self->decline.has_swept = decline_is_due(self);
+    if (had_swept || !decline_is_due(self))
         return;
     proposals_decline_unsent(self);
     barriers_decline(self);

@@ -63,6 +63,8 @@ enum replica_lease_kind {
     LEASE_LIST, /* of a leader with at most LEASE_LIST_MAX leases */
 };
 #define LEASE_LIST_MAX 4096
+/* Forwarded questions about leases whose answers the replica awaits. Further ones wait with it. */
+#define LEASE_FORWARDS_MAX 16384u
 
 enum replica_reply_kind {
     REPLY_RESULT, /* a proposal: result */

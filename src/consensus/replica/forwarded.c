@@ -42,6 +42,7 @@ void forwarded_heard(struct replica *self, const struct raft_message *message)
 
 void forwarded_tick(struct replica *self)
 {
+    self->forwarded.has_swept = false;
     self->forwarded.leader_ahead_ms -= 1 + self->settings.heartbeat_ms / DRIFT_PARTS;
 }
 
@@ -133,10 +134,15 @@ static bool log_is_clogged(const struct replica *self)
            appends_are_many(self);
 }
 
+static bool all_must_wait(const struct replica *self)
+{
+    return raft_transferee(self->raft) != RAFT_NONE || log_is_clogged(self);
+}
+
 static bool must_wait(struct replica *self, const struct raft_message *message)
 {
     struct raft_conf_change room;
-    if (raft_transferee(self->raft) != RAFT_NONE || log_is_clogged(self))
+    if (all_must_wait(self))
         return true;
     const struct raft_conf_change *change = change_in(message, &room);
     if (!change || change->count == 0)
@@ -225,6 +231,9 @@ static bool release(struct replica *self, const struct held *held)
 void forwarded_release(struct replica *self)
 {
     struct forwarded *forwarded = &self->forwarded;
+    if (forwarded->has_swept && all_must_wait(self))
+        return;
+    forwarded->has_swept = true;
     size_t kept = 0;
     for (size_t i = 0; i < forwarded->held_count; i++) {
         struct held held = forwarded->held[i];

@@ -206,6 +206,15 @@ static bool answer_here(struct replica *self, struct lease_ask *ask)
     return true;
 }
 
+/* Half of the places are kept for renewals, because a lease could end while its renewal waits. */
+static bool awaits_place(struct lease_asks *self, const struct lease_ask *ask)
+{
+    bool renews = ask->what.kind == LEASE_KEEP_ALIVE;
+    bool *queues = renews ? &self->renewals_queue : &self->others_queue;
+    *queues |= self->away_by_number.count >= (renews ? LEASE_FORWARDS_MAX : LEASE_FORWARDS_MAX / 2);
+    return *queues;
+}
+
 /* Returns true if the question was answered. Otherwise it waits, or has been numbered and
  * forwarded. */
 static bool judge(struct replica *self, struct lease_ask *ask)
@@ -219,7 +228,8 @@ static bool judge(struct replica *self, struct lease_ask *ask)
         return fail(self, ask, ERR_NOT_LEADER);
     if (decline_is_cut_off(self) && decline_may(self, ask->what.token))
         return fail(self, ask, ERR_DECLINED);
-    if (!elsewhere || self->leader == RAFT_NONE || self->now_ms < ask->retry_ms)
+    if (!elsewhere || self->leader == RAFT_NONE || self->now_ms < ask->retry_ms ||
+        awaits_place(&self->lease_asks, ask))
         return false;
     self->lease_asks.forwards =
         array_grow(self->lease_asks.forwards, self->lease_asks.forward_count,
@@ -236,6 +246,8 @@ static bool judge(struct replica *self, struct lease_ask *ask)
 static void put_aside(struct replica *self, struct lease_ask *ask)
 {
     list_push(ask->number ? &self->lease_asks.away : &self->lease_asks.waiting, &ask->node);
+    if (ask->number)
+        map_put(&self->lease_asks.away_by_number, ask->number, ask);
 }
 
 void replica_ask_leases(struct replica *self, const struct replica_lease_ask *asks, size_t count,
@@ -258,43 +270,42 @@ void replica_ask_leases(struct replica *self, const struct replica_lease_ask *as
     }
 }
 
-static void ask_free(struct lease_ask *ask)
+/* A late answer is ignored. */
+static void take_back(struct replica *self, struct lease_ask *ask)
 {
     list_remove(&ask->node);
-    free(ask);
+    map_remove(&self->lease_asks.away_by_number, ask->number);
+    ask->number = 0;
+}
+
+static void retry_at(struct replica *self, struct lease_ask *ask, uint64_t retry_ms)
+{
+    take_back(self, ask);
+    ask->retry_ms = retry_ms;
+    put_aside(self, ask);
 }
 
 void replica_lease_answered(struct replica *self, uint64_t number, err error,
                             const struct replica_lease_answer *answer, uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    LIST_FOREACH (node, &self->lease_asks.away) {
-        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
-        if (ask->number != number)
-            continue;
-        if (err_ok(error)) {
-            publish_lease(self, &ask->what, OK, answer);
-            ask_free(ask);
-            return;
-        }
-        list_remove(&ask->node);
-        ask->number = 0;
-        ask->retry_ms = now_ms + ASK_RETRY_MS;
-        list_push(&self->lease_asks.waiting, &ask->node);
+    struct lease_ask *ask = map_get(&self->lease_asks.away_by_number, number);
+    if (!ask)
+        return;
+    if (!err_ok(error)) {
+        retry_at(self, ask, now_ms + ASK_RETRY_MS);
         return;
     }
+    publish_lease(self, &ask->what, OK, answer);
+    take_back(self, ask);
+    free(ask);
 }
 
 void lease_asks_leader_changed(struct replica *self)
 {
     map_done(&self->lease_asks.revokes); /* the next leader may drop those entries */
-    struct list *node;
-    while ((node = list_pop(&self->lease_asks.away))) {
-        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
-        ask->number = 0; /* a late answer is ignored */
-        ask->retry_ms = self->now_ms;
-        list_push(&self->lease_asks.waiting, &ask->node);
-    }
+    LIST_FOREACH_SAFE (node, after, &self->lease_asks.away)
+        retry_at(self, LIST_ENTRY(node, struct lease_ask, node), self->now_ms);
 }
 
 /* Fails a question that has waited too long, with the error that names the cause. */
@@ -310,27 +321,48 @@ static bool ask_expired(struct replica *self, const struct lease_ask *ask)
     return false;
 }
 
+/* Almost any event can end a wait. The more questions go on waiting, the less often they are
+ * judged, so that they take a bounded share of the core's time. */
+static void judge_waiting(struct replica *self)
+{
+    struct lease_asks *asks = &self->lease_asks;
+    asks->owes_judging = self->now_ms < asks->judge_ms;
+    if (asks->owes_judging)
+        return;
+    asks->renewals_queue = asks->others_queue = false;
+    size_t left = 0;
+    LIST_FOREACH_SAFE (node, after, &asks->waiting) {
+        struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
+        if (judge(self, ask) || ask_expired(self, ask)) {
+            list_remove(node);
+            free(ask);
+        } else if (ask->number) {
+            list_remove(node);
+            put_aside(self, ask);
+        } else {
+            left++;
+        }
+    }
+    asks->judge_ms = self->now_ms + left / ASKS_JUDGED_A_MS;
+}
+
+uint64_t lease_asks_deadline_ms(const struct replica *self)
+{
+    return self->lease_asks.owes_judging ? self->lease_asks.judge_ms : UINT64_MAX;
+}
+
 void lease_asks_run(struct replica *self)
 {
-    struct list again;
-    list_init(&again);
     if (decline_is_cut_off(self) && self->leader == RAFT_NONE)
         lease_asks_leader_changed(self);
-    while (!list_empty(&self->lease_asks.waiting))
-        list_push(&again, list_pop(&self->lease_asks.waiting));
-    while (!list_empty(&again)) {
-        struct lease_ask *ask = LIST_ENTRY(list_pop(&again), struct lease_ask, node);
-        if (judge(self, ask) || ask_expired(self, ask))
-            free(ask);
-        else
-            put_aside(self, ask);
-    }
+    judge_waiting(self);
     LIST_FOREACH_SAFE (node, after, &self->lease_asks.away) {
         struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
         if (self->now_ms < ask->start_ms + request_timeout_ms(self))
             break; /* the oldest is first, but for a few that were asked again */
         (void)ask_expired(self, ask);
-        ask_free(ask);
+        take_back(self, ask);
+        free(ask);
     }
     leases_ask_quorum(self); /* for the questions that still wait */
 }
@@ -345,6 +377,7 @@ void lease_asks_fail_all(struct replica *self, err error)
             free(ask);
         }
     }
+    map_done(&self->lease_asks.away_by_number);
 }
 
 void lease_asks_init(struct replica *self)
@@ -363,5 +396,6 @@ void lease_asks_free(struct replica *self)
         list_init(lists[i]);
     }
     free(self->lease_asks.forwards);
+    map_done(&self->lease_asks.away_by_number);
     map_done(&self->lease_asks.revokes);
 }

@@ -15,7 +15,11 @@ struct lease_asks {
 
     /* Questions that could not be answered at once. */
     struct list waiting;
-    struct list away; /* forwarded to the leader */
+    uint64_t judge_ms; /* they are not judged again before this time */
+    bool owes_judging; /* a pass has left them out */
+    struct list away;  /* forwarded to the leader */
+    struct map away_by_number;
+    bool renewals_queue, others_queue; /* some wait for a place among those, so new ones do too */
     uint64_t ask_number;
     struct replica_lease_forward *forwards;
     size_t forward_count, forward_cap;
@@ -31,6 +35,8 @@ void lease_asks_appended(struct replica *self, const struct raft_entry *entries,
 void lease_asks_applied(struct replica *self, const struct raft_entry *entry);
 /* Answers the waiting questions that can be answered now. Call it after leases_run. */
 void lease_asks_run(struct replica *self);
+/* When lease_asks_run is due without any event; UINT64_MAX: never. */
+uint64_t lease_asks_deadline_ms(const struct replica *self);
 void lease_asks_fail_all(struct replica *self, err error);
 /* Asks forwarded questions again, because the old leader may never answer. */
 void lease_asks_leader_changed(struct replica *self);

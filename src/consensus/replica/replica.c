@@ -481,6 +481,9 @@ static uint64_t pass_deadline(const struct replica *self)
     uint64_t leases = leases_deadline_ms(self);
     if (leases < deadline)
         deadline = leases;
+    uint64_t asks = lease_asks_deadline_ms(self);
+    if (asks < deadline)
+        deadline = asks;
     uint64_t campaign = campaign_deadline_ms(&self->campaign);
     if (campaign < deadline)
         deadline = campaign;

@@ -11,8 +11,10 @@ struct fair_item {
 };
 
 struct fair_queue {
-    struct map lines;  /* by caller; no line is empty */
-    struct list turns; /* the lines; the first has the next turn */
+    struct map lines;       /* by caller; no line is empty */
+    struct list turns;      /* the lines; the first has the next turn */
+    struct list *by_length; /* for each length, the lines that have it */
+    unsigned longest;
     unsigned count;
     unsigned count_max;
 };

@@ -54,6 +54,24 @@ static void a_greedy_caller_waits_and_loses_first(void **state)
                      password_pool_caller("[::1]:2000", BYTES_LIT("u")));
 }
 
+static void a_full_queue_finds_the_longest_of_many_lines(void **state)
+{
+    enum { CAPACITY = PASSWORD_POOL_JOBS_DEFAULT, GREEDY = 100 };
+    static struct fair_item items[2 * CAPACITY];
+    struct fair_queue queue;
+    fair_queue_init(&queue, CAPACITY);
+    for (unsigned i = 0; i < CAPACITY; i++)
+        assert_null(fair_queue_push(&queue, i <= GREEDY ? 0 : i, &items[i]));
+    for (unsigned i = 0; i < CAPACITY; i++) {
+        struct fair_item *item = &items[CAPACITY + i];
+        assert_ptr_equal(fair_queue_push(&queue, CAPACITY + i, item),
+                         i < GREEDY ? &items[GREEDY - i] : item);
+    }
+    for (unsigned i = 0; i < CAPACITY; i++)
+        assert_non_null(fair_queue_pop(&queue));
+    fair_queue_done(&queue);
+}
+
 struct outcome {
     unsigned reports;
     err result;
@@ -174,6 +192,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(passwords_match_their_hashes_only),
+        cmocka_unit_test(a_full_queue_finds_the_longest_of_many_lines),
         cmocka_unit_test(a_greedy_caller_waits_and_loses_first),
         cmocka_unit_test(the_last_worker_rests_for_a_second_after_a_write),
         cmocka_unit_test(each_job_gets_its_own_result),
