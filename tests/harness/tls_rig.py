@@ -50,7 +50,7 @@ class Server(Member):
             self.settings = {}
 
     def args(self):
-        return [self.binary] + ["--%s=%s" % (name.replace("_", "-"), value) for name, value in self.settings.items()]
+        return [*self.wrapper, self.binary] + ["--%s=%s" % (name.replace("_", "-"), value) for name, value in self.settings.items()]
 
     def __enter__(self):
         self.cluster.__enter__()

@@ -16,6 +16,7 @@
 #define HANDSHAKES_MAX   512
 #define STEPS_PER_THREAD 16 /* that may wait for a thread when a handshake begins */
 #define PATIENCE_MS      1000
+#define PAUSE_MS         10000 /* a client that is silent for longer is not just busy */
 #define QUEUE_POLL_MS    100
 #define SLICE_NS         500000
 #define CHECKS_MAX       256 /* that wait for a name server */
@@ -51,6 +52,7 @@ struct tls_acceptor {
     bool queue_timer_set;
     bool newest_is_next;
     uint64_t patient_until_ms; /* no handshake loses its place before */
+    uint64_t wary_until_ms;    /* until then, stalled clients are not expected to finish */
     struct list ready;
     struct list arrivals[PHASES];
     unsigned counts[PHASES], count;
@@ -86,6 +88,16 @@ static void move_to(struct arrival *self, enum phase phase)
 static bool has_waited_long(const struct arrival *self)
 {
     return io_loop_now_ms(self->acceptor->config.loop) >= self->since_ms + PATIENCE_MS;
+}
+
+static bool may_set_aside(const struct tls_acceptor *self)
+{
+    return self->counts[STALLED] < self->config.stalled_max;
+}
+
+static void become_wary(struct tls_acceptor *self)
+{
+    self->wary_until_ms = io_loop_now_ms(self->config.loop) + HANDSHAKE_MS;
 }
 
 /* ---- The ways out ------------------------------------------------------------------------ */
@@ -127,6 +139,8 @@ static void reject(struct arrival *self, err why, const char *reason)
 static void on_deadline(void *ctx)
 {
     struct arrival *self = ctx;
+    if (self->phase == STALLED && !may_set_aside(self->acceptor))
+        become_wary(self->acceptor);
     reject(self, ERR_TIMED_OUT,
            self->phase == SILENT ? "tls: the handshake was not finished within 10s"
                                  : "tls: the handshake was not finished within 20s");
@@ -238,7 +252,18 @@ static void on_first_bytes(struct arrival *self)
 
 /* ---- The queue --------------------------------------------------------------------------- */
 
-/* Clients that begin a handshake and fall silent would otherwise hold all places for 20 s. */
+/* If no more handshakes can be set aside: whether the queue waits for this one. */
+static bool is_worth_waiting_for(const struct arrival *arrival)
+{
+    const struct tls_acceptor *self = arrival->acceptor;
+    uint64_t now_ms = io_loop_now_ms(self->config.loop);
+    return self->counts[STALLED] + self->counts[QUEUED] <= self->config.storm_max &&
+           now_ms < arrival->since_ms + PAUSE_MS && now_ms >= self->wary_until_ms;
+}
+
+/* Clients that begin a handshake and fall silent would otherwise hold all places for 20 s. While
+ * the queue waits for them, each call still frees one place, so that new clients get in. That
+ * exceeds stalled_max by HANDSHAKE_MS / QUEUE_POLL_MS at most. */
 static void set_stalled_aside(void *ctx)
 {
     struct tls_acceptor *self = ctx;
@@ -250,10 +275,15 @@ static void set_stalled_aside(void *ctx)
         if (self->counts[HANDSHAKE] + self->counts[QUEUED] <= HANDSHAKES_MAX ||
             !has_waited_long(arrival))
             return;
-        if (self->counts[STALLED] < self->config.stalled_max)
+        if (may_set_aside(self)) {
             move_to(arrival, STALLED);
-        else
+        } else if (is_worth_waiting_for(arrival)) {
+            move_to(arrival, STALLED);
+            return;
+        } else {
+            become_wary(self);
             reject(arrival, ERR_LIMIT, "tls: the handshake was too slow while others waited");
+        }
     }
 }
 

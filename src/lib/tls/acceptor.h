@@ -34,7 +34,10 @@ struct tls_acceptor_config {
     int stage_order;
     unsigned threads;
     unsigned connections_max; /* above it, the connection that was silent longest is closed */
-    unsigned stalled_max;     /* further clients that lose their place are closed */
+    unsigned stalled_max;     /* handshakes that go on without a place */
+    /* Up to so many stalled and queued connections, the queue rather waits than closing a handshake
+     * beyond stalled_max, unless stalled clients have proved not to finish. */
+    unsigned storm_max;
 };
 
 struct tls_acceptor;

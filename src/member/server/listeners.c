@@ -247,12 +247,11 @@ static unsigned client_handshake_threads(void)
     return half < 1 ? 1 : half > HANDSHAKE_THREADS_MAX ? HANDSHAKE_THREADS_MAX : half;
 }
 
-/* A stalled handshake holds about 50 KiB, so they all get a twentieth of a memory limit. Most
- * arrivals remain for new connections. */
-static unsigned stalled_handshakes_max(unsigned arrivals_max)
+/* A stalled handshake holds about 50 KiB, so they all get a tenth of a memory limit. */
+static unsigned stalled_handshakes_max(unsigned storm_max)
 {
-    uint64_t memory_mib = io_resources_read().memory_bytes >> 20;
-    return memory_mib < arrivals_max / 4 ? (unsigned)memory_mib : arrivals_max / 4;
+    uint64_t fitting = io_resources_read().memory_bytes / (512 << 10);
+    return fitting < storm_max ? (unsigned)fitting : storm_max;
 }
 
 static err start_tls(struct listeners *self, struct listener *listener,
@@ -261,12 +260,14 @@ static err start_tls(struct listeners *self, struct listener *listener,
     const struct listen_how *how = &listener->how;
     bool clients = how->side == TLS_SIDE_CLIENT;
     unsigned arrivals_max = clients ? CLIENT_ARRIVALS_MAX : PEER_ARRIVALS_MAX;
+    unsigned storm_max = arrivals_max / 4; /* most arrivals remain for new connections */
     const struct tls_acceptor_config config = {.loop = how->loop,
                                                .context = tls_monitor_context(monitor),
                                                .stage_order = how->stage_order,
                                                .threads = clients ? client_handshake_threads() : 1,
                                                .connections_max = arrivals_max,
-                                               .stalled_max = stalled_handshakes_max(arrivals_max)};
+                                               .stalled_max = stalled_handshakes_max(storm_max),
+                                               .storm_max = storm_max};
     CHECK(monitor);
     if (!self->acceptors[how->side])
         TRY(tls_acceptor_new(&config, &self->acceptors[how->side]));

@@ -1,4 +1,4 @@
-"""Clients that are silent, slow or broken hold nobody up. MUTATIONS and SEED in the environment steer the last case."""
+"""Clients that are silent, slow or broken hold nobody up. MUTATIONS and SEED in the environment steer `mutations`."""
 import contextlib
 import os
 import random
@@ -8,7 +8,10 @@ import socket
 import ssl
 import struct
 
+from harness.control_groups import can_make_up_a_host, made_up_host
 from harness.tls_rig import CA, Https, Server, both_sides, client_context, main, outcome, pair, tcp
+from harness.verdict import skip
+from harness.waiting import wait_for
 
 SETTINGS = both_sides(trusted_ca_file=CA.file, **pair())
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -88,6 +91,45 @@ def a_busy_host_finishes_its_handshakes():
         for connection, client in zip(connections, clients):
             client.input.write(until_closed(connection))
             assert client.tls.read().startswith(b"HTTP/1.1 200")
+
+
+def contained():
+    if not can_make_up_a_host():
+        skip("no control groups, or no namespaces for this user")
+    server = Server(**pair())
+    server.wrapper = made_up_host(server.cluster.dir, {"memory.max": 64 << 20})
+    return server
+
+
+def a_storm_in_a_container():
+    """More clients pause than 64 MiB have memory for. None is cut off, and a new client gets in meanwhile."""
+    context = client_context(None, None)
+    with contained() as server:
+        clients = [Client(context) for _ in range(800)]
+        connections = [tcp(server.at["client"]) for _ in clients]
+        turns = [client.flights(connection) for client, connection in zip(clients, connections)]
+        waiting = selectors.DefaultSelector()
+        for connection, flights, hello in zip(connections, turns, [next(flights) for flights in turns]):
+            connection.sendall(hello)
+            waiting.register(connection, selectors.EVENT_READ, flights)
+        wait_for(lambda: len(waiting.select(0)) > 512 + 128, "the memory for handshakes is used up")
+        assert outcome(server.at["client"]) == "200"
+        while waiting.get_map():
+            for key, _ in wait_for(lambda: waiting.select(0), "further handshakes begin"):
+                waiting.unregister(key.fileobj).fileobj.sendall(b"".join(key.data))
+        for connection, client in zip(connections, clients):
+            client.input.write(until_closed(connection))
+            assert client.tls.read().startswith(b"HTTP/1.1 200")
+
+
+def stalled_clients_in_a_container():
+    """They are closed once it is clear that they do not just pause."""
+    with contained() as server:
+        stalled = [tcp(server.at["client"]) for _ in range(1200)]
+        for connection in stalled:
+            connection.sendall(b"\x16\x03")
+        assert outcome(server.at["client"]) == "200"
+        server.wait_line("too slow while others waited")
 
 
 def a_few_slow_clients_shield_no_stalled_ones():
@@ -194,4 +236,4 @@ def mutations():
 
 
 main(silent_and_slow, a_busy_host_finishes_its_handshakes, a_few_slow_clients_shield_no_stalled_ones, too_many_stall,
-     in_small_pieces, stop_during_handshakes, mutations)
+     in_small_pieces, stop_during_handshakes, mutations, a_storm_in_a_container, stalled_clients_in_a_container)
