@@ -1,29 +1,55 @@
 #include "server/heap_policy.h"
 
 #include <malloc.h>
-#include <stdbool.h>
+#include <pthread.h>
 
-#define FRUGAL_BYTES (128 << 10)
-/* Setting a threshold ends glibc's adaptation for good. This one is above the usual requests. */
-#define USUAL_BYTES (8 << 20)
+/* glibc looks at the end of a heap only when a block of this size is freed. */
+#define TRIMMING_BLOCK_BYTES (64 << 10)
 
-static bool is_frugal;
+struct thresholds {
+    int mapped_from_bytes, trimmed_from_bytes, kept_bytes;
+};
 
-static void set_thresholds(int mapped_from_bytes)
+/* Setting a threshold ends glibc's adaptation for good. The usual ones are above most requests. */
+static const struct thresholds usual = {8 << 20, 4 << 20, 128 << 10};
+static const struct thresholds frugal = {128 << 10, 256 << 10, 128 << 10};
+static const struct thresholds trimming = {128 << 10, 0, 0};
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static const struct thresholds *current = &usual;
+
+static void apply(const struct thresholds *thresholds)
 {
-    (void)mallopt(M_MMAP_THRESHOLD, mapped_from_bytes);
-    (void)mallopt(M_TRIM_THRESHOLD, 2 * mapped_from_bytes);
+    (void)mallopt(M_MMAP_THRESHOLD, thresholds->mapped_from_bytes);
+    (void)mallopt(M_TRIM_THRESHOLD, thresholds->trimmed_from_bytes);
+    (void)mallopt(M_TOP_PAD, thresholds->kept_bytes);
+}
+
+static void change_to(const struct thresholds *thresholds)
+{
+    pthread_mutex_lock(&lock);
+    if (current != thresholds)
+        apply(thresholds);
+    current = thresholds;
+    pthread_mutex_unlock(&lock);
 }
 
 void heap_policy_frugal(void)
 {
-    set_thresholds(FRUGAL_BYTES);
-    is_frugal = true;
+    change_to(&frugal);
 }
 
 void heap_policy_usual(void)
 {
-    if (is_frugal)
-        set_thresholds(USUAL_BYTES);
-    is_frugal = false;
+    change_to(&usual);
+}
+
+void heap_policy_trim_own(void)
+{
+    pthread_mutex_lock(&lock);
+    apply(&trimming);
+    void *volatile block = malloc(TRIMMING_BLOCK_BYTES);
+    free(block);
+    apply(current);
+    pthread_mutex_unlock(&lock);
 }

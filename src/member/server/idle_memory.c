@@ -1,6 +1,7 @@
 #include "server/idle_memory.h"
 
 #include "base/clock.h"
+#include "server/heap_policy.h"
 
 #include <malloc.h>
 
@@ -31,6 +32,12 @@ static void trim_heap(struct idle *self, uint64_t now_ms)
     self->next_trim_ms = now_ms + (clock_mono_ns() - begin_ns) * TRIM_PAUSE_FACTOR / 1000000;
 }
 
+static void free_spares_and_heap(struct front *front)
+{
+    front_free_spares(front);
+    heap_policy_trim_own();
+}
+
 /* Returns the milliseconds until the next step. */
 static uint64_t step(struct idle *self, uint64_t now_ms)
 {
@@ -50,7 +57,7 @@ static uint64_t step(struct idle *self, uint64_t now_ms)
     }
     if (replica_drop_caches(self->replica))
         return 1;
-    fronts_tell(self->fronts, front_free_spares);
+    fronts_tell(self->fronts, self->fronts->apart ? free_spares_and_heap : front_free_spares);
     self->phase = IDLE_TRIMMING;
     return SETTLE_MS;
 }

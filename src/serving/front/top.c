@@ -35,7 +35,7 @@ struct top {
     struct io_loop *loop;
     uint64_t begin_ms;
     struct list unsettled;
-    struct io_timer timer;
+    struct io_timer timer, forget_timer;
     pthread_mutex_t lock; /* against readers, while a row or a period changes hands */
     struct period *current;
     struct period *periods; /* mapped, so that only the pages in use take memory */
@@ -90,6 +90,16 @@ static void begin_period(struct top *self, uint64_t now_ms)
     period->end_ms = (number + 1) * PERIOD_MS;
     (void)pthread_mutex_unlock(&self->lock);
     self->current = period;
+    io_loop_timer_lazy(self->loop, &self->forget_timer, (uint64_t)PERIODS * PERIOD_MS);
+}
+
+/* No report includes the newest period any more. The pages are zero when they are next used. */
+static void forget_periods(void *ctx)
+{
+    struct top *self = ctx;
+    (void)pthread_mutex_lock(&self->lock);
+    (void)madvise(self->periods, PERIODS * sizeof(*self->periods), MADV_DONTNEED);
+    (void)pthread_mutex_unlock(&self->lock);
 }
 
 static void name_append(struct top_name *name, struct bytes text)
@@ -299,6 +309,7 @@ struct top *top_new(struct io_loop *loop)
     self->current = self->periods = periods;
     list_init(&self->unsettled);
     io_timer_init(&self->timer, settle_some, self);
+    io_timer_init(&self->forget_timer, forget_periods, self);
     (void)pthread_mutex_lock(&fronts_lock);
     if (list_empty(&fronts))
         seed = seed_new();
@@ -314,6 +325,7 @@ void top_free(struct top *self)
     list_remove(&self->node);
     (void)pthread_mutex_unlock(&fronts_lock);
     io_loop_timer_stop(self->loop, &self->timer);
+    io_loop_timer_stop(self->loop, &self->forget_timer);
     (void)pthread_mutex_destroy(&self->lock);
     (void)munmap(self->periods, PERIODS * sizeof(*self->periods));
     free(self);
