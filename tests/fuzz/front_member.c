@@ -30,6 +30,7 @@ struct lone_member {
     uint64_t now_ms; /* the core's */
     struct core_inbox inbox;
     struct bounds bounds;
+    struct mvcc_range_room sort_room;
     struct io_workers *workers;
     struct password_pool *passwords;
     struct front *front;
@@ -186,6 +187,7 @@ static void make_front(struct lone_member *self)
 {
     static const char *const all[] = {"*", NULL};
     bounds_init(&self->bounds, 1, 0); /* the smallest */
+    mvcc_range_room_init(&self->sort_room, self->bounds.sort_bytes);
     mailbox_init(&self->inbox.batches, NULL, NULL);
     mailbox_init(&self->inbox.replies_back, NULL, NULL);
     CHECK(err_ok(io_workers_new(1, &self->workers)));
@@ -198,6 +200,7 @@ static void make_front(struct lone_member *self)
                                         .core = &self->inbox,
                                         .ids = &self->ids,
                                         .bounds = &self->bounds,
+                                        .sort_room = &self->sort_room,
                                         .cluster_id = 1,
                                         .member_id = self->members->members[0].id,
                                         .max_request_bytes = 16 << 10,
@@ -296,7 +299,7 @@ void lone_member_free(struct lone_member *self)
     const struct admission *credit = &self->front->admission;
     CHECK(credit->request_count == 0 && credit->request_bytes == 0);
     CHECK(credit->waiting_bytes == 0 && credit->resting_bytes == 0);
-    CHECK(self->front->sort_room.used_bytes == 0 && self->front->remembering_walks == 0);
+    CHECK(self->sort_room.used_bytes == 0 && self->front->remembering_walks == 0);
     CHECK(front_conn_count(self->front) == 0);
     io_workers_free(self->workers);
     password_pool_free(self->passwords);

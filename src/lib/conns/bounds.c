@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 
+#include <sys/param.h>
+
 #define MIB ((size_t)1 << 20)
 
 /* The bounds of a process whose memory has no limit. */
@@ -22,7 +24,9 @@
 #define SPARE_BLOCK_BYTES_FULL   (8 * MIB)
 #define SPARE_REQUEST_BYTES_FULL (4 * MIB)
 #define TOKEN_CACHE_BYTES_FULL   (4 * MIB)
-#define COPIES_BYTES_FULL        (16 * MIB)
+
+#define REQUESTS_MAX   16384
+#define LEASE_ASKS_MAX 8192
 
 /* Parts of the memory limit for each client that does not read: 16 KiB and 4 KiB of 256 MiB. */
 #define SOCKET_UNSENT_PARTS 16384
@@ -30,6 +34,7 @@
 #define STALLED_BYTES_MIN   ((size_t)4 << 10)
 
 #define WATCHERS_BYTES_FULL    (4096 * MIB)
+#define COPIES_BYTES_FULL      (128 * MIB)
 #define CONN_BYTES_FULL        (64 * MIB)
 #define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
 #define REPORT_STEP_BYTES      ((size_t)32 << 10)
@@ -78,20 +83,23 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
     CHECK(front_count > 0);
     uint64_t room = room_in(memory_bytes);
     *self = (struct bounds){
-        .request_bytes = part_of(REQUEST_BYTES_FULL, room, front_count),
-        .waiting_bytes = part_of(WAITING_BYTES_FULL, room, front_count),
-        .large_bytes = part_of(LARGE_BYTES_FULL, room, front_count),
+        .front_count = front_count,
+        .requests.max_bytes = part_of(REQUEST_BYTES_FULL, room, 1),
+        .request_items.max_bytes = REQUESTS_MAX * BOUND_ITEM_BYTES,
+        .waiting.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
+        .lease_items.max_bytes = LEASE_ASKS_MAX * BOUND_ITEM_BYTES,
+        .large.lock = PTHREAD_MUTEX_INITIALIZER,
+        .large.max_bytes = part_of(LARGE_BYTES_FULL, room, 1),
         .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
         .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
         .posted.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
-        .unsent_bytes = part_of(UNSENT_BYTES_FULL, room, front_count),
-        .sort_bytes = part_of(SORT_BYTES_FULL, room, front_count),
+        .sort_bytes = part_of(SORT_BYTES_FULL, room, 1),
         .remembering_walks =
             (unsigned)(part_of(REMEMBERING_BYTES_FULL, room, front_count) / REMEMBERING_WALK_BYTES),
         .spare_block_bytes = kept_part_of(SPARE_BLOCK_BYTES_FULL, room, front_count),
         .spare_request_bytes = kept_part_of(SPARE_REQUEST_BYTES_FULL, room, front_count),
         .token_cache_bytes = kept_part_of(TOKEN_CACHE_BYTES_FULL, room, front_count),
-        .copies_bytes = kept_part_of(COPIES_BYTES_FULL, room, front_count),
+        .copies.max_bytes = part_of(COPIES_BYTES_FULL, room, 1),
         .conn_request_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .conn_unread_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .socket_unsent_bytes = stalled_part_of(memory_bytes, SOCKET_UNSENT_PARTS),
@@ -101,8 +109,8 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .unsent.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
         .unread.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
     };
-    if (self->conn_request_bytes > self->request_bytes / 2)
-        self->conn_request_bytes = self->request_bytes / 2;
+    self->conn_request_bytes = MIN(self->conn_request_bytes, self->requests.max_bytes / 2);
+    list_init(&self->large.waiting);
 }
 
 size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, size_t bytes)
@@ -115,4 +123,18 @@ size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, si
         *reported_bytes = bytes;
     }
     return atomic_load_explicit(&self->used_bytes, memory_order_relaxed) - *reported_bytes;
+}
+
+size_t bounds_load(const struct bounds *self, struct shared_bound *bound, size_t *reported_bytes,
+                   size_t bytes)
+{
+    size_t all_bytes = bytes + shared_bound_update(bound, reported_bytes, bytes);
+    return MIN(all_bytes, bytes * self->front_count);
+}
+
+bool bounds_are_congested(const struct bounds *self)
+{
+    size_t request_bytes = self->requests.used_bytes;
+    size_t excess_bytes = request_bytes - MIN(request_bytes, self->requests.max_bytes);
+    return excess_bytes + self->waiting.used_bytes >= self->waiting.max_bytes;
 }

@@ -1,11 +1,13 @@
 /* Bounds on the memory and time that clients can take (docs/reference/limits.md).
  *
- * The bounds on memory hold for the process, and shrink to fit half of a container's limit. Where a
- * bound makes clients wait, each front gets an equal part, so no front has to wake another. Where a
- * bound refuses a call or ends a connection, the fronts count together, because one client may
- * rightly need most of it at one front. Thread: any, after bounds_init. */
+ * The bounds on memory hold for the process, and shrink to fit half of a container's limit. The
+ * fronts count together, because one client may rightly need most of a bound at one front, and all
+ * fronts feed the same core. Only caches are divided among them. Thread: any, after bounds_init. */
 #pragma once
 
+#include "base/list.h"
+
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -16,26 +18,29 @@ struct shared_bound {
     _Atomic size_t used_bytes;
 };
 
-struct bounds {
-    /* ── Of each front. However small they are, one request or answer of any size passes. ── */
-    size_t request_bytes; /* requests being worked on; further calls wait undecoded */
-    size_t waiting_bytes; /* their messages; above it only connections without any are read */
-    size_t large_bytes;   /* large requests that have arrived only in part */
-    size_t unsent_bytes;  /* its part of `unsent`; below it, a front disconnects nobody */
-    size_t sort_bytes; /* items that sorted ranges collect before they answer; further ones wait */
-    /* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones
-     * walk the index again. */
-    unsigned remembering_walks;
+/* The memory for large requests that have arrived only in part (large_messages.h). */
+struct large_bound {
+    pthread_mutex_t lock;
+    size_t max_bytes, used_bytes;
+    struct list waiting; /* connections of all loops, by large_node, in turn */
+    uint64_t waiting_since_ms;
+    atomic_bool is_paused; /* they wait because of bounds_are_congested; read without the lock */
+};
 
-    /* ── What each front may keep. More than FRONTS_FEW divide what those would get. ── */
+struct bounds {
+    unsigned front_count;
+
+    /* ── Caches of each front. More than FRONTS_FEW divide what those would get. ── */
     size_t spare_block_bytes;   /* freed memory of its connections, for reuse */
     size_t spare_request_bytes; /* freed requests, likewise */
     size_t token_cache_bytes;   /* JSON Web Tokens whose signature it has checked */
-    size_t copies_bytes;        /* unread answers that it rescues from a store that is replaced */
+    /* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones
+     * walk the index again. All fronts divide these. */
+    unsigned remembering_walks;
 
     /* ── Of each connection ── */
     /* Requests that wait or are worked on. At this limit the front stops reading from the
-     * connection, so that one client cannot take all of the front's credit. */
+     * connection, so that one client cannot take all credit. */
     size_t conn_request_bytes;
     /* Answered requests whose answers the client has not read. Above this, its new calls wait. The
      * connection is still read, because its window updates let the answers out. */
@@ -45,7 +50,18 @@ struct bounds {
     /* Output that a stream may queue while many clients do not read (rpc/limits.h). */
     size_t crowded_bytes;
 
-    /* ── Of all fronts together ── */
+    /* ── Of all fronts together. However small they are, one request of any size passes. ── */
+    /* Requests being worked on, by size and by number. Further calls wait undecoded. */
+    struct shared_bound requests, request_items;
+    /* The messages of those calls. Above this, only connections without any are read. */
+    struct shared_bound waiting;
+    /* Questions about leases at the core, by number. Above this, a stream asks one at a time. */
+    struct shared_bound lease_items;
+    struct large_bound large;
+    /* Items that sorted ranges collect before they answer. Further ranges wait. */
+    size_t sort_bytes;
+    /* Unread answers that are rescued from a store that is replaced. */
+    struct shared_bound copies;
     /* Streams and lock waiters, which may stay open for ever. Above this, new ones fail. */
     struct shared_bound resting;
     /* Watchers and their keys. Above this, new ones are refused. */
@@ -72,16 +88,25 @@ size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes);
 /* A front now uses `bytes`. Returns what the other fronts use. Only large changes are reported, so
  * fronts seldom write to the counter. *reported_bytes is the front's note of its last report. */
 size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, size_t bytes);
+/* Like shared_bound_update, but returns what this front must compare with max_bytes: the use of all
+ * fronts, or less if its own is below the average. So a front always gets an equal part. Otherwise
+ * a busy front, which is the first to see its own memory come back, could starve the others. The
+ * sum stays below twice the bound, and returns to it as the busy front's requests end. */
+size_t bounds_load(const struct bounds *self, struct shared_bound *bound, size_t *reported_bytes,
+                   size_t bytes);
+/* True if the requests in excess of `requests` fill `waiting`, as far as the fronts have reported.
+ */
+bool bounds_are_congested(const struct bounds *self);
 
+/* A bound on a number counts this much for each item. */
+#define BOUND_ITEM_BYTES ((size_t)1 << 10)
 /* bounds.unsent before it shrinks. A client that is the only slow one may always hold this much. */
 #define UNSENT_BYTES_FULL ((size_t)512 << 20)
-/* Each front keeps spares, and passes one request of any size however small its part of the bounds
- * is. Up to this many fronts, that fits any container. */
+/* Each front keeps spares, and has a heap. Up to this many fronts, that fits any container. */
 #define FRONTS_FEW 8
 
-/* As bounds.request_bytes and bounds.conn_request_bytes, but by number. */
-#define FRONT_REQUESTS_MAX 16384
-#define CONN_REQUESTS_MAX  4096 /* below the backlog at which writes are refused */
+/* As bounds.conn_request_bytes, but by number. */
+#define CONN_REQUESTS_MAX 4096 /* below the backlog at which writes are refused */
 
 /* How long one stage may run before the loop moves on. */
 #define FRONT_SLICE_NS 1000000

@@ -19,8 +19,8 @@ struct client_conn {
     bool closing;
     uint64_t read_bytes; /* since it was accepted */
 
-    /* large_messages.c */
-    struct list large_node;    /* in large_messages.waiting */
+    /* large_messages.c; any loop's, under the lock of bounds.large */
+    struct list large_node;    /* in large_bound.waiting */
     struct list large_waiting; /* its messages that wait for memory */
     size_t large_bytes;        /* granted to its messages */
 

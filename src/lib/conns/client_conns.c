@@ -122,6 +122,7 @@ bool client_conns_write(struct client_conns *self)
 {
     struct list busy;
     list_init(&busy);
+    large_messages_take_grants(self);
     LIST_FOREACH_SAFE (node, after, &self->output) {
         struct client_conn *conn = LIST_ENTRY(node, struct client_conn, output_node);
         list_remove(node);

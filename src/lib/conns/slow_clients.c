@@ -63,7 +63,7 @@ static bool is_too_much(struct client_conns *set, size_t own, const struct clien
 {
     struct bounds *bounds = set->config.bounds;
     size_t all = own + shared_bound_update(&bounds->unsent, &set->slow.reported_bytes, own);
-    if (!largest || own <= bounds->unsent_bytes)
+    if (!largest || own <= bounds->unsent.max_bytes / bounds->front_count)
         return false;
     /* One large answer must pass in a small container too. */
     return all > (all == unsent_bytes(largest) ? UNSENT_BYTES_FULL : bounds->unsent.max_bytes);

@@ -46,6 +46,7 @@ void fronts_init(struct fronts *self, const struct config *config)
     CHECK(wanted <= FRONTS_MAX);
     *self = (struct fronts){.apart = wanted > 0, .count = wanted ? wanted : 1};
     bounds_init(&self->bounds, self->count, resources.memory_bytes);
+    mvcc_range_room_init(&self->sort_room, self->bounds.sort_bytes);
 }
 
 /* ── Making ─────────────────────────────────────────────────────────────────────────────────── */
@@ -96,6 +97,7 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .core = store.core,
         .ids = shared->ids,
         .bounds = &self->bounds,
+        .sort_room = &self->sort_room,
         .cluster_id = shared->cluster_id,
         .member_id = shared->member_id,
         .max_request_bytes = config->max_request_bytes,

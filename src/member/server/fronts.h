@@ -33,6 +33,7 @@ struct fronts {
     struct trace_export *traces; /* NULL: tracing is off */
     const char **cors, **hosts;
     struct bounds bounds;
+    struct mvcc_range_room sort_room;
 };
 
 /* What all of them share; borrowed until fronts_free. */

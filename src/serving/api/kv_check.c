@@ -266,6 +266,7 @@ struct mvcc_range_options kv_range_options(struct front *front,
         .keys_only = range->keys_only,
         .skip_lease = range->keys_only && (enum mvcc_target)range->sort_target == MVCC_TARGET_KEY,
         .count_only = range->count_only,
-        .room = &front->sort_room,
+        .room = front->config.sort_room,
+        .lacked_room = &front->lacked_sort_room,
     };
 }

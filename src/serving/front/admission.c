@@ -1,4 +1,4 @@
-/* Admission: whether a request may be served, and the credit that bounds the front's memory.
+/* Admission: whether a request may be served, and the credit that bounds the memory for requests.
  *
  * A request holds credit (CREDIT_TAKEN) from the arrival of its message until it is answered. A
  * request that waits for its client holds none: a call whose message has not arrived, an idle
@@ -17,12 +17,46 @@
 /* An HTTP body up to this size is never refused. */
 #define SMALL_BODY_BYTES ((size_t)64 << 10)
 
-static bool has_room(const struct front *front, size_t message_bytes)
+static size_t request_load(struct front *front)
 {
-    const struct admission *self = &front->admission;
-    size_t max_bytes = front->config.bounds->request_bytes;
-    return self->request_bytes < max_bytes || (message_bytes <= SMALL_MESSAGE_BYTES &&
-                                               self->request_count < max_bytes / SMALL_SHARE_BYTES);
+    struct admission *self = &front->admission;
+    struct bounds *bounds = front->config.bounds;
+    return bounds_load(bounds, &bounds->requests, &self->reported_bytes.requests,
+                       self->request_bytes);
+}
+
+static size_t item_load(struct front *front)
+{
+    struct admission *self = &front->admission;
+    struct bounds *bounds = front->config.bounds;
+    return bounds_load(bounds, &bounds->request_items, &self->reported_bytes.request_items,
+                       self->request_count * BOUND_ITEM_BYTES);
+}
+
+size_t admission_waiting_load(struct front *front)
+{
+    struct admission *self = &front->admission;
+    struct bounds *bounds = front->config.bounds;
+    return bounds_load(bounds, &bounds->waiting, &self->reported_bytes.waiting,
+                       self->waiting_bytes);
+}
+
+void admission_report(struct front *front)
+{
+    (void)request_load(front);
+    (void)item_load(front);
+    (void)admission_waiting_load(front);
+}
+
+static bool has_room(struct front *front, size_t message_bytes)
+{
+    const struct bounds *bounds = front->config.bounds;
+    size_t items = item_load(front), max_bytes = bounds->requests.max_bytes;
+    if (items >= bounds->request_items.max_bytes)
+        return false;
+    return request_load(front) < max_bytes ||
+           (message_bytes <= SMALL_MESSAGE_BYTES &&
+            items / BOUND_ITEM_BYTES < max_bytes / SMALL_SHARE_BYTES);
 }
 
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
@@ -34,8 +68,7 @@ bool admission_has_credit(struct front *front, size_t message_bytes)
         front->admission.ready = replica_view_is_ready(view, io_loop_now_ms(front->config.loop));
         front_guard_leave(front);
     }
-    return front->admission.ready && front->admission.request_count < FRONT_REQUESTS_MAX &&
-           has_room(front, message_bytes);
+    return front->admission.ready && has_room(front, message_bytes);
 }
 
 bool admission_may_admit_waiting(struct front *front)
@@ -52,7 +85,8 @@ bool admission_may_read(struct client_conn *base)
     struct admission *admission = &conn->front->admission;
     const struct bounds *bounds = conn->front->config.bounds;
     /* A connection without requests is always read, however much the others have sent. */
-    bool room = admission->waiting_bytes < bounds->waiting_bytes || conn->request_bytes == 0;
+    bool room =
+        conn->request_bytes == 0 || admission_waiting_load(conn->front) < bounds->waiting.max_bytes;
     admission->held_back |= !room;
     return room && conn->request_count < CONN_REQUESTS_MAX &&
            conn->request_bytes < bounds->conn_request_bytes;
@@ -60,10 +94,9 @@ bool admission_may_read(struct client_conn *base)
 
 bool request_crowds(const struct request *self)
 {
-    const struct admission *admission = &self->front->admission;
     const struct bounds *bounds = self->front->config.bounds;
-    return admission->request_count > FRONT_REQUESTS_MAX / 4 * 3 ||
-           admission->request_bytes > bounds->request_bytes / 4 * 3 ||
+    return item_load(self->front) > bounds->request_items.max_bytes / 4 * 3 ||
+           request_load(self->front) > bounds->requests.max_bytes / 4 * 3 ||
            (self->conn && (self->conn->request_count > CONN_REQUESTS_MAX / 4 * 3 ||
                            self->conn->request_bytes > bounds->conn_request_bytes / 4 * 3));
 }
@@ -113,7 +146,7 @@ static size_t share_resting(struct front *front)
 {
     struct admission *self = &front->admission;
     return self->resting_bytes + shared_bound_update(&front->config.bounds->resting,
-                                                     &self->resting_reported_bytes,
+                                                     &self->reported_bytes.resting,
                                                      self->resting_bytes);
 }
 

@@ -96,9 +96,9 @@ static void serve_message(struct request *request, struct bytes raw)
     dispatch_wipe_input(request, raw);
 }
 
-static bool too_much_waits(const struct front *front)
+static bool too_much_waits(struct front *front)
 {
-    return front->admission.waiting_bytes >= front->config.bounds->waiting_bytes;
+    return admission_waiting_load(front) >= front->config.bounds->waiting.max_bytes;
 }
 
 /* Flow control holds back large messages and long bursts, but not those that become so by
@@ -110,6 +110,13 @@ static bool swells_connection(const struct request *request)
            request->conn->request_bytes + request->message_bytes > read_bytes_max;
 }
 
+/* The credit counts a large message from now on. The next one is granted only if that allows it. */
+static void end_reservation(struct request *request)
+{
+    admission_report(request->front);
+    large_messages_release(&request->large);
+}
+
 /* Keeps the message until there is credit for it. */
 static void wait_for_credit(struct request *request)
 {
@@ -117,10 +124,7 @@ static void wait_for_credit(struct request *request)
     request->kept = rpc_call_take_message(request->call, &request->raw);
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);
-    /* Idle connections are still read, and each of them could add a large message. */
-    if (too_much_waits(front))
-        large_messages_pause(&front->conns);
-    large_messages_release(&request->large);
+    end_reservation(request);
     list_push(&front->admission.waiting, &request->node);
     rpc_call_pause(request->call);
 }
@@ -159,7 +163,7 @@ static void unreserve(void *ctx, struct rpc_call *call, size_t len)
 {
     struct request *request = rpc_call_data(call);
     if (request)
-        large_messages_release(&request->large);
+        end_reservation(request);
 }
 
 static void call_half_closed(void *ctx, struct rpc_call *call)
@@ -287,10 +291,8 @@ void calls_admit_waiting(struct front *self)
         serve_message(request, request->raw);
         client_conn_has_output(&conn->base);
     }
-    if (self->admission.waiting_bytes < self->config.bounds->waiting_bytes)
-        large_messages_resume(&self->conns);
     if (!self->admission.held_back ||
-        self->admission.waiting_bytes > self->config.bounds->waiting_bytes / 2)
+        admission_waiting_load(self) > self->config.bounds->waiting.max_bytes / 2)
         return;
     self->admission.held_back = false;
     client_conns_resume(&self->conns);

@@ -48,9 +48,11 @@ struct admission {
     unsigned request_count; /* CREDIT_TAKEN */
     size_t request_bytes;
     size_t waiting_bytes, resting_bytes;
-    size_t resting_reported_bytes; /* to bounds.resting */
-    bool held_back;                /* some connections are not read, because of waiting_bytes */
-    bool ready;                    /* replica_view_is_ready has been true */
+    struct {
+        size_t requests, request_items, waiting, resting;
+    } reported_bytes; /* to the bounds of these names */
+    bool held_back;   /* some connections are not read, because of waiting_bytes */
+    bool ready;       /* replica_view_is_ready has been true */
 };
 
 struct front {
@@ -72,8 +74,10 @@ struct front {
     struct identity identity;
     struct v2_fence v2_fence;
     struct top *top;
-    unsigned leader_wishes; /* requests with wants_leader */
-    struct mvcc_range_room sort_room;
+    unsigned leader_wishes;   /* requests with wants_leader */
+    bool lacked_sort_room;    /* the running job */
+    struct list sort_waiters; /* jobs that rest until sort_timer fires */
+    struct io_timer sort_timer;
     unsigned remembering_walks;
     struct buf scratch;                 /* for small answers */
     void *service_states[SERVICES_MAX]; /* in the order of registration */

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "base/mailbox.h"
+#include "io/loop.h"
 #include "replica/effects.h"
 #include "replica/replica.h"
 
@@ -61,5 +62,6 @@ struct front_blob {
     struct raft_blob blob;
     struct mailbox_node node;
     struct front_inbox *home;
+    struct io_loop *loop; /* is woken to free it; NULL: it is too small for that */
     uint8_t data[];
 };

@@ -6,8 +6,10 @@
 
 #include <stdlib.h>
 
-/* How often the loop wakes while calls wait for the member to become ready. */
+/* How often the loop wakes while calls wait for the member to become ready, or for credit that
+ * other fronts hold. */
 #define READY_POLL_MS 50
+#define SORT_POLL_MS  5
 
 /* Moves all nodes of `first` to the front of `list`. */
 static void put_first(struct list *list, struct list *first)
@@ -19,6 +21,22 @@ static void put_first(struct list *list, struct list *first)
     list->next = first->next;
     first->next->prev = list;
     list_init(first);
+}
+
+/* The job would otherwise spin, and take the processor from the sort that it waits for. */
+static void await_sort_room(struct front *self, struct request *request)
+{
+    if (list_empty(&self->sort_waiters))
+        io_loop_timer_after(self->config.loop, &self->sort_timer, SORT_POLL_MS);
+    list_remove(&request->node);
+    list_push(&self->sort_waiters, &request->node);
+}
+
+static void resume_sorts(void *ctx)
+{
+    struct front *self = ctx;
+    while (!list_empty(&self->sort_waiters))
+        list_push(&self->jobs, list_pop(&self->sort_waiters));
 }
 
 /* Jobs take turns, in a slice of their own, so that neither busy clients nor one long job can
@@ -35,10 +53,12 @@ static void run_jobs(struct front *self)
         if (front_is_fetching_for(request))
             continue; /* the end of the fetch adds the job again */
         list_push(&self->jobs, &request->node);
-        request->job_is_new = false;
+        request->job_is_new = self->lacked_sort_room = false;
         if (!request->job(request) && request->job && !request->job_is_new) {
             request->job = NULL;
             list_remove(&request->node);
+        } else if (request->job && self->lacked_sort_room) {
+            await_sort_room(self, request);
         }
         now_ns = clock_mono_ns();
         request->tab.counts[TOP_CPU_NS] += now_ns - job_begin_ns;
@@ -88,15 +108,17 @@ static bool run_output(void *ctx)
     bool more = client_conns_write(&self->conns);
     front_guard_leave(self);
     to_core_flush(self);
+    admission_report(self);
+    large_messages_resume(&self->conns);
     if (self->to_core.holds || !list_empty(&self->awaiting_leader) ||
-        (!self->admission.ready && !list_empty(&self->admission.waiting)))
+        !list_empty(&self->admission.waiting))
         io_loop_timer_after(self->config.loop, &self->ready_timer, READY_POLL_MS);
     return more || has_work(self); /* asked last, because writing resumes jobs and frees credit */
 }
 
 static void poll_ready(void *ctx)
 {
-    /* The timer only causes a pass, in which run_waiting looks at the view. */
+    /* The timer only causes a pass, in which run_waiting looks again. */
 }
 
 static void enter_guard(void *ctx)
@@ -194,7 +216,6 @@ err front_new(const struct front_config *config, struct front **ret_front)
     }
     self->config = *config;
     self->fetching = (struct fetcher_config){config->loop, config->epoch, config->readers};
-    self->sort_room.max_bytes = config->bounds->sort_bytes;
     const struct client_conns_config conns = {
         .loop = config->loop,
         .limits = front_limits(config),
@@ -212,10 +233,12 @@ err front_new(const struct front_config *config, struct front **ret_front)
     identity_init(&self->identity, &config->identity, config->bounds->token_cache_bytes);
     list_init(&self->admission.waiting);
     list_init(&self->jobs);
+    list_init(&self->sort_waiters);
     list_init(&self->awaiting_leader);
     list_init(&self->store_sources);
     buf_init(&self->scratch, 0);
     io_timer_init(&self->ready_timer, poll_ready, self);
+    io_timer_init(&self->sort_timer, resume_sorts, self);
     add_stage(self, &self->input_stage, FRONT_STAGE_INPUT, run_input);
     add_stage(self, &self->replies_stage, FRONT_STAGE_REPLIES, to_core_take_replies);
     self->replies_stage.inboxes[0] = &self->to_core.inbox.replies;
@@ -240,6 +263,7 @@ void front_close(struct front *self)
     (void)to_core_take_replies(self); /* what is the core's goes back to it */
     to_core_let_go(self);
     io_loop_timer_stop(self->config.loop, &self->ready_timer);
+    io_loop_timer_stop(self->config.loop, &self->sort_timer);
     io_loop_stage_remove(self->config.loop, &self->input_stage);
     io_loop_stage_remove(self->config.loop, &self->replies_stage);
     io_loop_stage_remove(self->config.loop, &self->jobs_stage);

@@ -20,6 +20,7 @@
 #include "front/identity.h"
 #include "io/address.h"
 #include "io/worker.h"
+#include "mvcc/range.h"
 #include "observe/span.h"
 #include "revlog/revlog.h"
 
@@ -62,7 +63,8 @@ struct front_config {
     struct mvcc_pins *pins;
     struct core_inbox *core;
     struct request_ids *ids;
-    struct bounds *bounds; /* shared by all fronts */
+    struct bounds *bounds;             /* shared by all fronts */
+    struct mvcc_range_room *sort_room; /* likewise */
     uint64_t cluster_id, member_id;
     uint64_t max_request_bytes;
     uint64_t max_txn_ops;

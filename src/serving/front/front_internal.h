@@ -40,9 +40,13 @@ bool request_requires_leader(const struct request *self);
 bool admission_has_credit(struct front *front, size_t message_bytes);
 /* True if there is credit for the request that has waited longest. */
 bool admission_may_admit_waiting(struct front *front);
+/* What this front compares with bounds.waiting. */
+size_t admission_waiting_load(struct front *front);
+/* Tells the other fronts how much credit this one uses. */
+void admission_report(struct front *front);
 /* For client_conns_config.may_read. */
 bool admission_may_read(struct client_conn *base);
-/* True if three quarters of its connection's credit, or of the front's, are in use. */
+/* True if three quarters of its connection's credit, or of all credit, are in use. */
 bool request_crowds(const struct request *self);
 /* Its proposal takes so much of the front's credit from now on. */
 void request_count_entry(struct request *self, size_t bytes);

@@ -4,6 +4,7 @@
 #include "front/context.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* More than rpc frames ahead of the socket. A source that fails after its last byte has been framed
  * closes the connection. */
@@ -16,6 +17,7 @@ struct store_source {
     struct rpc_data_source inner; /* ops NULL: released */
     size_t left;                  /* bytes that the socket has not taken */
     uint8_t *copy;                /* of the rest, once inner is released; NULL: the rest is lost */
+    struct shared_bound *bound;   /* counts the copy */
     size_t taken, shown;          /* of the copy */
 };
 
@@ -70,6 +72,8 @@ static void release(void *ctx)
 {
     struct store_source *self = ctx;
     release_inner(self);
+    if (self->copy)
+        self->bound->used_bytes -= self->taken + self->left;
     free(self->copy);
     free(self);
 }
@@ -86,20 +90,25 @@ struct rpc_data_source store_source_wrap(struct front_conn *conn,
     return (struct rpc_data_source){.len = source->len, .ops = &ops, .ctx = self};
 }
 
+static void copy_rest(struct store_source *self, struct shared_bound *bound)
+{
+    self->bound = bound;
+    self->copy = malloc(self->left);
+    CHECK(self->copy);
+    if (err_ok(rpc_data_source_copy(&self->inner, self->copy, self->left)))
+        bound->used_bytes += self->left;
+    else
+        free(TAKE(self->copy));
+}
+
 void store_sources_leave(struct front *front)
 {
-    size_t room = front->config.bounds->copies_bytes;
-    if (room < COPY_BYTES_MAX)
-        room = COPY_BYTES_MAX;
+    struct shared_bound *bound = &front->config.bounds->copies;
     LIST_FOREACH_SAFE (node, after, &front->store_sources) {
         struct store_source *self = LIST_ENTRY(node, struct store_source, node);
-        if (self->left && self->left <= COPY_BYTES_MAX && self->left <= room) {
-            room -= self->left;
-            self->copy = malloc(self->left);
-            CHECK(self->copy);
-            if (rpc_data_source_copy(&self->inner, self->copy, self->left).code)
-                free(TAKE(self->copy));
-        }
+        if (self->left && self->left <= COPY_BYTES_MAX &&
+            bound->used_bytes + self->left <= MAX(bound->max_bytes, COPY_BYTES_MAX))
+            copy_rest(self, bound);
         release_inner(self);
     }
 }

@@ -7,14 +7,18 @@
 
 #include <stdlib.h>
 
-#define LEASE_ASKS_MANY 8192
+/* Each front that falls quiet would otherwise keep its last large writes. */
+#define BLOB_WAKING_BYTES ((size_t)256 << 10)
 
 /* ── To the core ────────────────────────────────────────────────────────────────────────────── */
 
 static void blob_release(struct raft_blob *blob)
 {
     struct front_blob *self = LIST_ENTRY(blob, struct front_blob, blob);
+    struct io_loop *loop = self->loop;
     mailbox_post(&self->home->blobs, &self->node);
+    if (loop)
+        io_loop_wake(loop);
 }
 
 /* The pass's proposals move into a buffer of just their size: log entries keep it for long. */
@@ -26,6 +30,7 @@ static void batch_close_blob(struct front *self, struct front_batch *batch)
     CHECK(blob);
     blob->blob = (struct raft_blob){.refs = 1, .release = blob_release};
     blob->home = &self->to_core.inbox;
+    blob->loop = self->to_core.entries.len >= BLOB_WAKING_BYTES ? self->config.loop : NULL;
     memcpy(blob->data, self->to_core.entries.data, self->to_core.entries.len);
     size_t at = 0;
     for (unsigned i = 0; i < batch->proposal_count; i++) {
@@ -36,10 +41,21 @@ static void batch_close_blob(struct front *self, struct front_batch *batch)
     CHECK(at == self->to_core.entries.len);
     batch->blob = &blob->blob;
     buf_clear(&self->to_core.entries);
+    if (self->to_core.entries.cap > self->config.bounds->spare_request_bytes)
+        buf_done(&self->to_core.entries);
+}
+
+/* Tells the other fronts of this front's questions, and returns what those of all count for. */
+static size_t share_lease_asks(struct front *self)
+{
+    size_t bytes = self->to_core.lease_asks * BOUND_ITEM_BYTES;
+    return bytes + shared_bound_update(&self->config.bounds->lease_items,
+                                       &self->to_core.lease_reported_bytes, bytes);
 }
 
 void to_core_flush(struct front *self)
 {
+    (void)share_lease_asks(self);
     struct front_batch *batch = self->to_core.batch;
     if (!batch)
         return;
@@ -259,9 +275,9 @@ void front_renew_lease(struct request *request, int64_t lease_id, uint32_t numbe
     expect_reply(request, REPLY_LEASE, on_reply);
 }
 
-bool front_has_many_lease_asks(const struct front *self)
+bool front_has_many_lease_asks(struct front *self)
 {
-    return self->to_core.lease_asks >= LEASE_ASKS_MANY;
+    return share_lease_asks(self) >= self->config.bounds->lease_items.max_bytes;
 }
 
 void front_ask_lease(struct front *self, struct request *request, enum replica_lease_kind kind,
@@ -369,16 +385,9 @@ static void take_replies(struct front *self, struct replica_replies *replies)
     mailbox_post(&self->config.core->replies_back, &replies->node);
 }
 
-bool to_core_take_replies(void *ctx)
+static void take_spent(struct front *self)
 {
-    struct front *self = ctx;
     struct mailbox_node *next;
-    self->stage_begin_ns = clock_mono_ns();
-    for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.replies); node;
-         node = next) {
-        next = node->next;
-        take_replies(self, LIST_ENTRY(node, struct replica_replies, node));
-    }
     for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.batches); node;
          node = next) {
         next = node->next;
@@ -391,6 +400,19 @@ bool to_core_take_replies(void *ctx)
         struct front_blob *blob = LIST_ENTRY(node, struct front_blob, node);
         free(blob);
     }
+}
+
+bool to_core_take_replies(void *ctx)
+{
+    struct front *self = ctx;
+    struct mailbox_node *next;
+    self->stage_begin_ns = clock_mono_ns();
+    for (struct mailbox_node *node = mailbox_take(&self->to_core.inbox.replies); node;
+         node = next) {
+        next = node->next;
+        take_replies(self, LIST_ENTRY(node, struct replica_replies, node));
+    }
+    take_spent(self);
     return false;
 }
 
@@ -399,13 +421,14 @@ void to_core_init(struct front *self)
     buf_init(&self->to_core.entries, 0);
     mailbox_init(&self->to_core.inbox.replies, io_loop_wake_fn, self->config.loop);
     mailbox_init(&self->to_core.held, NULL, NULL);
-    /* An empty batch or a spent blob is not worth a wake-up. Any later pass takes it. */
+    /* An empty batch or a small blob is not worth a wake-up. Any later pass takes it. */
     mailbox_init(&self->to_core.inbox.batches, NULL, NULL);
     mailbox_init(&self->to_core.inbox.blobs, NULL, NULL);
 }
 
 void to_core_free_spares(struct front *self)
 {
+    take_spent(self);
     while (self->to_core.spare_batches) {
         struct front_batch *next =
             (struct front_batch *)(void *)self->to_core.spare_batches->node.next;

@@ -16,7 +16,8 @@ struct to_core {
     struct buf entries; /* the batch's proposals, side by side */
     uint64_t next_id;
     unsigned ids_left;
-    size_t lease_asks; /* without a reply, also those of clients that have left */
+    size_t lease_asks;           /* without a reply, also those of clients that have left */
+    size_t lease_reported_bytes; /* to bounds.lease_items */
 };
 
 /* A new id for the header of a proposal. */
@@ -41,6 +42,6 @@ void front_renew_lease(struct request *request, int64_t lease_id, uint32_t numbe
                        request_reply_fn *on_reply);
 /* True if a stream should wait for its replies before it asks more. This bounds the core's memory.
  */
-bool front_has_many_lease_asks(const struct front *self);
+bool front_has_many_lease_asks(struct front *self);
 /* Replies when the store has been cleaned, or earlier if cleaning takes long and goes on. */
 void front_defragment(struct front *self, struct request *request, request_reply_fn *on_reply);

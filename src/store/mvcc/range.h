@@ -22,7 +22,10 @@
 #pragma once
 
 #include "base/buf.h"
+#include "base/list.h"
 #include "mvcc/view.h"
+
+#include <pthread.h>
 
 enum mvcc_order { MVCC_ORDER_NONE, MVCC_ORDER_ASCEND, MVCC_ORDER_DESCEND };
 enum mvcc_target {
@@ -34,11 +37,14 @@ enum mvcc_target {
 };
 
 /* The memory that sorted walks share. One walk may always exceed it, so that they cannot all wait
- * for each other. Thread: that of the walks. */
+ * for each other. A walk of a few keys does not count. Thread: any. */
 struct mvcc_range_room {
+    pthread_mutex_t lock;
     size_t used_bytes, max_bytes;
-    const struct mvcc_range *first; /* the walk that exceeds it; NULL: none */
+    struct list line; /* the walks that have found it full; the first one exceeds it */
 };
+
+void mvcc_range_room_init(struct mvcc_range_room *self, size_t max_bytes);
 
 struct mvcc_range_options {
     struct mvcc_span span; /* bytes lent until mvcc_range_done */
@@ -60,6 +66,7 @@ struct mvcc_range_options {
     struct bytes known_from;
     uint64_t known_count;
     struct mvcc_range_room *room; /* for sorting; NULL: no bound */
+    bool *lacked_room;            /* set whenever the walk has to wait for it; may be NULL */
 };
 
 enum mvcc_range_step { MVCC_RANGE_ITEM, MVCC_RANGE_MORE, MVCC_RANGE_END };

@@ -38,6 +38,9 @@ struct sort_run {
 };
 
 struct range_sort {
+    struct list in_line; /* mvcc_range_room.line, if is_in_line */
+    bool is_in_line;
+    size_t room_bytes;
     struct sort_ref *refs; /* the first is not used */
     uint32_t cap, used;
     uint32_t free; /* those that were left out, a chain */
@@ -223,20 +226,35 @@ static err sort_settle(struct mvcc_range *self, const struct mvcc_view *view, un
 
 /* ── Collecting ─────────────────────────────────────────────────────────────────────────────── */
 
+void mvcc_range_room_init(struct mvcc_range_room *self, size_t max_bytes)
+{
+    *self = (struct mvcc_range_room){.lock = PTHREAD_MUTEX_INITIALIZER, .max_bytes = max_bytes};
+    list_init(&self->line);
+}
+
 /* One range may always exceed the shared memory. The others keep theirs and wait until it is
  * done. */
 static bool room_take(struct mvcc_range *self, size_t bytes)
 {
     struct mvcc_range_room *room = self->options.room;
-    if (!room)
+    struct range_sort *sort = self->sort;
+    if (!room || sort->cap == 0)
         return true;
-    if (room->used_bytes + bytes > room->max_bytes) {
-        if (room->first && room->first != self)
-            return false;
-        room->first = self;
+    pthread_mutex_lock(&room->lock);
+    bool fits = room->used_bytes + bytes <= room->max_bytes;
+    if (!fits && !sort->is_in_line) {
+        sort->is_in_line = true;
+        list_push(&room->line, &sort->in_line);
     }
-    room->used_bytes += bytes;
-    return true;
+    bool may_take = fits || room->line.next == &sort->in_line;
+    if (may_take) {
+        room->used_bytes += bytes;
+        sort->room_bytes += bytes;
+    }
+    pthread_mutex_unlock(&room->lock);
+    if (!may_take && self->options.lacked_room)
+        *self->options.lacked_room = true;
+    return may_take;
 }
 
 static bool sort_grow(struct mvcc_range *self)
@@ -367,10 +385,12 @@ void range_sort_done(struct mvcc_range *self)
     struct mvcc_range_room *room = self->options.room;
     if (!sort)
         return;
-    if (room) {
-        room->used_bytes -= sort->cap * sizeof(sort->refs[0]);
-        if (room->first == self)
-            room->first = NULL;
+    if (sort->room_bytes || sort->is_in_line) {
+        pthread_mutex_lock(&room->lock);
+        room->used_bytes -= sort->room_bytes;
+        if (sort->is_in_line)
+            list_remove(&sort->in_line);
+        pthread_mutex_unlock(&room->lock);
     }
     free(sort->refs);
     free(sort);

@@ -274,8 +274,12 @@ def half_of_large_messages(address, _cluster):
         put_large(address)
         assert not ended_any(first), "it had to wait until another was sent away"
     many = [half(hb.connect(address), [1]) for _ in range(60)]
+    for s in many:
+        ended_any(s)  # the member has read it
     put_large(address)
-    assert hb.Frames(many[0]).until(hb.HEADERS), "nobody made room"
+    # Each client thread ends its oldest first.
+    oldest = many[:2 * int(os.environ.get("CORACLE_FRONTS", 32)) or 1]
+    assert any(ended_any(s) for s in oldest), "nobody made room"
     for s in many:
         s.close()
     return 160

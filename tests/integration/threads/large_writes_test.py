@@ -32,12 +32,13 @@ def contained(etcd, *flags):
 
 
 def memory_stays_within_the_container(etcd, generator, connections, streams):
-    cluster, member = contained(etcd, "--client-threads=3", "--unsafe-no-fsync")
+    cluster, member = contained(etcd, "--client-threads=32", "--unsafe-no-fsync")
     with cluster:
         report = bench(generator, [member], "--connections=%d" % connections, "--streams=%d" % streams,
                        "--total=%d" % (connections * streams), "--value-bytes=%d" % VALUE_BYTES, "--key-space=50")
         assert report["errors"] == 0, report
         peak_kib = member.memory_kib("VmHWM") - member.memory_kib("RssFile")
+        print("%d connections: %d KiB at most" % (connections, peak_kib))
         assert peak_kib < MEMORY_KIB, (connections, streams, peak_kib)
 
 
@@ -69,7 +70,7 @@ def writes_before_a_stalled_disk(etcd, library):
 
 def packed_writes_before_a_stalled_disk(etcd, library):
     """Each arrives as a small message on a connection of its own."""
-    cluster, member = contained(etcd, "--client-threads=3", "--election-timeout=50000")
+    cluster, member = contained(etcd, "--client-threads=32", "--election-timeout=50000")
     fault = Fault(member, library, "member/wal")
     request = rpc.PutRequest(key=b"large", value=bytes(VALUE_BYTES))
     with cluster, contextlib.ExitStack() as stack:

@@ -2,11 +2,18 @@
 lock_turns = executable('lock_turns', 'lock_turns.c', dependencies: [client_dep])
 # With this seed a front pauses often when it is asked for its view.
 pausing_at_views = {'build': 'threads', 'env': {'CORACLE_PAUSES': '1'}}
+sharing = [files('sharing_test.py'), etcd_exe, disk_fault]
+sharing_limits = sharing + ['a_stalled_upload_holds_up_nobody', 'a_stalled_upload_makes_way_for_other_threads',
+  'one_connection_gets_more_than_its_threads_part', 'sorts_take_turns']
 process_tests += [
-  ['threads-resources', 'essential', [files('resources_test.py'), etcd_exe]],
+  ['threads-resources', 'essential', [files('resources_test.py'), etcd_exe], {'fronts': 32}],
   ['threads-large-writes', 'ordinary', [files('large_writes_test.py'), etcd_exe, bench_exe, disk_fault],
-    {'build': 'plain'}],
-  ['threads-views', 'ordinary', [files('views_test.py'), etcd_exe], pausing_at_views],
-  ['threads-turns', 'ordinary', [files('turns_test.py'), etcd_exe, lock_turns, '2000'], pausing_at_views],
+    {'build': 'plain', 'fronts': 32}],
+  ['threads-sharing', 'ordinary', sharing_limits, {'fronts': 32}],
+  ['threads-sharing-races', 'release', sharing_limits, {'build': 'threads', 'fronts': 32}],
+  ['threads-sharing-memory', 'ordinary', sharing + ['an_idle_member_gives_its_spares_back'], {'build': 'plain', 'fronts': 32}],
+  ['threads-queues', 'ordinary', [files('queues_test.py'), etcd_exe], {'build': 'plain', 'fronts': 32}],
+  ['threads-views', 'ordinary', [files('views_test.py'), etcd_exe], pausing_at_views + {'fronts': 3}],
+  ['threads-turns', 'ordinary', [files('turns_test.py'), etcd_exe, lock_turns, '2000'], pausing_at_views + {'fronts': 3}],
   ['threads-soak', 'ordinary', [files('soak_test.py'), etcd_exe, '--rounds', '5'], {'build': 'threads'}],
 ]

@@ -13,9 +13,9 @@ static uint64_t sum_of_bounds(unsigned fronts, uint64_t memory_bytes)
 {
     struct bounds b;
     bounds_init(&b, fronts, memory_bytes);
-    assert_true(b.conn_request_bytes > 0 && b.conn_request_bytes < b.request_bytes);
+    assert_true(b.conn_request_bytes > 0 && b.conn_request_bytes < b.requests.max_bytes);
     return b.resting.max_bytes + b.unsent.max_bytes + b.arriving.max_bytes + b.bodies.max_bytes +
-           fronts * (b.request_bytes + b.waiting_bytes + b.large_bytes + b.sort_bytes);
+           b.requests.max_bytes + b.waiting.max_bytes + b.large.max_bytes + b.sort_bytes;
 }
 
 static void more_fronts_get_no_more_memory(void **state)
@@ -55,18 +55,28 @@ static uint64_t sum_of_kept(unsigned fronts, uint64_t memory_bytes)
 {
     struct bounds b;
     bounds_init(&b, fronts, memory_bytes);
-    return fronts *
-           (b.spare_block_bytes + b.spare_request_bytes + b.token_cache_bytes + b.copies_bytes);
+    return fronts * (b.spare_block_bytes + b.spare_request_bytes + b.token_cache_bytes);
 }
 
 static void many_fronts_keep_no_more_than_eight(void **state)
 {
     for (unsigned fronts = 1; fronts <= 8; fronts++) {
-        assert_int_equal(sum_of_kept(fronts, UINT64_MAX), fronts * 32 * MIB);
-        assert_in_range(sum_of_kept(fronts, 256 * MIB), MIB, 20 * MIB);
+        assert_int_equal(sum_of_kept(fronts, UINT64_MAX), fronts * 16 * MIB);
+        assert_in_range(sum_of_kept(fronts, 256 * MIB), MIB, 12 * MIB);
     }
     for (unsigned fronts = 9; fronts <= 32; fronts++)
-        assert_in_range(sum_of_kept(fronts, UINT64_MAX), 255 * MIB, 256 * MIB);
+        assert_in_range(sum_of_kept(fronts, UINT64_MAX), 127 * MIB, 128 * MIB);
+}
+
+static void one_front_may_use_a_whole_bound_but_starves_no_other(void **state)
+{
+    struct bounds b;
+    bounds_init(&b, 32, UINT64_MAX);
+    size_t busy = 0, modest = 0, max_bytes = b.requests.max_bytes;
+    assert_true(bounds_load(&b, &b.requests, &busy, 255 * MIB) < max_bytes);
+    assert_true(bounds_load(&b, &b.requests, &modest, 7 * MIB) < max_bytes);
+    assert_true(bounds_load(&b, &b.requests, &modest, 8 * MIB) >= max_bytes);
+    assert_true(bounds_load(&b, &b.requests, &busy, 250 * MIB) >= max_bytes);
 }
 
 static void a_slot_can_be_used_for_ever(void **state)
@@ -83,6 +93,7 @@ int main(void)
         cmocka_unit_test(many_fronts_fit_a_container_too),
         cmocka_unit_test(many_fronts_keep_no_more_than_eight),
         cmocka_unit_test(watchers_get_a_quarter_of_a_container),
+        cmocka_unit_test(one_front_may_use_a_whole_bound_but_starves_no_other),
         cmocka_unit_test(a_slot_can_be_used_for_ever),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -703,7 +703,8 @@ static void test_sorted_ranges_share_their_room(void **state)
         rig_put(&rig, key, "v");
     }
     rig_publish(&rig);
-    struct mvcc_range_room room = {.max_bytes = 10000};
+    struct mvcc_range_room room;
+    mvcc_range_room_init(&room, 10000);
     struct mvcc_range one, two;
     sorted_begin(&rig, &one, &room);
     sorted_begin(&rig, &two, &room);

@@ -1,0 +1,156 @@
+#!/usr/bin/python3
+"""Bursts of twice what the queues between fronts, core and leader hold. A full queue makes other work no dearer, a
+bystander is served, and the burst ends.
+
+    queues_test.py ETCD [CASE...]
+"""
+import contextlib
+import http.client
+import signal
+import struct
+import sys
+import time
+
+from harness import http2
+from harness.client import Client, wait_leader
+from harness.cluster import Cluster
+from harness.raw import PUT, RANGE, field, number_of
+from harness.renewals import grant_all
+from harness.verdict import leave, run_cases
+from harness.waiting import PATIENCE_S, wait_for
+
+KEEP_ALIVE, TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseTimeToLive"
+CAPACITY = 16384  # of requests in progress, and of questions for the leader
+CONNECTIONS = 16
+UPKEEP_SHARE = 0.2  # of a core: timers look at a full queue, however few passes there are
+LEASES, MISSING_LEASE, TTL_S = range(1, 65), 99, 3600
+
+
+def connect(stack, member):
+    connection = stack.enter_context(http2.connect(member.client))
+    connection.sendall(http2.opening() + http2.frame(http2.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
+    return connection
+
+
+def answers_of(connection, calls):
+    """All messages until so many calls have ended."""
+    frames, data = http2.Frames(connection), {}
+    while calls:
+        kind, flags, stream, payload = frames.next()
+        calls -= kind == http2.HEADERS and bool(flags & http2.END_STREAM)
+        if kind == http2.DATA:
+            data[stream] = data.get(stream, b"") + payload
+    for rest in data.values():
+        while rest:
+            end = 5 + int.from_bytes(rest[1:5], "big")
+            yield rest[5:end]
+            rest = rest[end:]
+
+
+def roles(cluster):
+    leader = wait_leader(cluster.members)
+    return leader, [member for member in cluster.members if member is not leader]
+
+
+def clients_renew_at_a_follower(cluster):
+    follower = roles(cluster)[1][0]
+    renewals = b"".join(http2.grpc_message(field(1, lease)) for lease in LEASES)
+    call = (http2.frame(http2.HEADERS, http2.END_HEADERS, 1, http2.grpc_headers(KEEP_ALIVE)) +
+            http2.frame(http2.DATA, http2.END_STREAM, 1, renewals))
+    with contextlib.ExitStack() as stack, Client(follower) as bystander:
+        connections = [connect(stack, follower) for _ in range(600)]
+        for connection in connections:
+            connection.sendall(call)
+        bystander.put(b"bystander")
+        for connection in connections:
+            renewed = [(number_of(answer, 2), number_of(answer, 3)) for answer in answers_of(connection, 1)]
+            assert renewed == [(lease, TTL_S) for lease in LEASES], renewed
+
+
+def cost_of_passes(member):
+    """In seconds of CPU. The core's thread serves the peer port, so each of these requests makes it pass its queues."""
+    with contextlib.closing(http.client.HTTPConnection(member.peer_url.split("//")[1], timeout=PATIENCE_S)) as peer:
+        before = member.cpu_seconds()
+        for _ in range(1000):
+            peer.request("GET", "/version")
+            assert peer.getresponse().read()
+        return member.cpu_seconds() - before
+
+
+def burst(member, frozen, path, message):
+    """Fills the member's queues while those who could answer stand still. Returns the answers."""
+    each, method = 2 * CAPACITY // CONNECTIONS, path.split("/")[-1]
+    calls = b"".join(http2.grpc_call(path, message, 2 * n + 1) for n in range(each))
+    empty_s, begun = cost_of_passes(member), member.calls(method)
+    with contextlib.ExitStack() as stack:
+        connections = [connect(stack, member) for _ in range(CONNECTIONS)]
+        for other in frozen:
+            other.signal(signal.SIGSTOP)
+        for connection in connections:
+            connection.sendall(calls)
+        wait_for(lambda: member.calls(method) == begun + 2 * CAPACITY, "all calls have arrived")
+        begin = time.monotonic()
+        full_s = cost_of_passes(member)
+        print("%s: passes cost %.3f s, and %.3f s with empty queues" % (method, full_s, empty_s))
+        assert full_s < 5 * empty_s + UPKEEP_SHARE * (time.monotonic() - begin)
+        with Client(member) as bystander:
+            bystander.get(b"bystander", serializable=True)
+            for other in frozen:
+                other.signal(signal.SIGCONT)
+            answers = [answer for connection in connections for answer in answers_of(connection, each)]
+            bystander.put(b"bystander")
+    return answers
+
+
+def renewals_wait_for_the_leader(cluster):
+    leader, followers = roles(cluster)
+    answers = burst(followers[0], [leader], KEEP_ALIVE, field(1, LEASES[0]))
+    assert sum(number_of(answer, 3) == TTL_S for answer in answers) == 2 * CAPACITY, len(answers)
+
+
+def questions_wait_for_the_leader(cluster):
+    leader, followers = roles(cluster)
+    assert len(burst(followers[0], [leader], TIME_TO_LIVE, field(1, LEASES[0]))) == 2 * CAPACITY
+
+
+def renewals_wait_for_a_quorum(cluster):
+    """Only a quorum can confirm that a lease is gone."""
+    assert len(burst(*roles(cluster), KEEP_ALIVE, field(1, MISSING_LEASE))) == 2 * CAPACITY
+
+
+def reads_wait_for_a_quorum(cluster):
+    assert len(burst(*roles(cluster), RANGE, field(1, b"missing"))) == 2 * CAPACITY
+
+
+def writes_wait_for_a_quorum(cluster):
+    """Some may be refused, while 5,000 others wait to be applied. Those have no effect."""
+    leader, followers = roles(cluster)
+    answers = burst(leader, followers, PUT, field(1, b"burst"))
+    with Client(leader) as client:
+        assert client.get(b"burst").kvs[0].version == len(answers)
+    return "%d written" % len(answers)
+
+
+def start_patiently(cluster):
+    """No call times out and no election begins, however slow the machine is. Only the first election is quick."""
+    first, second, _ = cluster.members
+    first.flags = ["--election-timeout=3000"]
+    cluster.start()
+    first.stop()  # it hands over, if it leads
+    second.wait_healthy()
+    first.flags = []
+    first.start().wait_healthy()
+
+
+def main(etcd, *only):
+    cluster = Cluster(etcd, 3, ["--election-timeout=50000"])
+    with cluster.logs_on_failure():
+        start_patiently(cluster)
+        with Client(cluster.members[0]) as client:
+            grant_all(client, LEASES, TTL_S)
+        run_cases([clients_renew_at_a_follower, renewals_wait_for_the_leader, questions_wait_for_the_leader,
+                   renewals_wait_for_a_quorum, reads_wait_for_a_quorum, writes_wait_for_a_quorum], cluster, only=only)
+
+
+if __name__ == "__main__":
+    leave(main(*sys.argv[1:]))

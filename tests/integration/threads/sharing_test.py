@@ -1,0 +1,132 @@
+#!/usr/bin/python3
+"""With 32 client threads, a client can use as much of the limits as with one, and all clients together no more.
+
+    sharing_test.py ETCD DISK_FAULT [CASE...]
+"""
+import contextlib
+import struct
+import sys
+
+from harness import http2
+from harness.client import Client, rpc
+from harness.cluster import Cluster
+from harness.control_groups import can_make_up_a_host, made_up_host
+from harness.faults import SYNC, Fault
+from harness.raw import PUT, field
+from harness.verdict import leave, run_cases, skip
+from harness.waiting import PATIENCE_S, wait_for
+
+THREADS = 32
+MIB = 1 << 20
+PUTS_READ = 'grpc_server_msg_received_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
+AT_REST_KIB = (16 << 10) + THREADS * 256  # as in the manual
+LARGE_PUT = rpc.PutRequest(key=b"large", value=bytes(1200000))
+
+
+def lone(*flags, memory_mib=None):
+    cluster = Cluster(ETCD, flags=["--client-threads=%d" % THREADS, "--election-timeout=50000", *flags])
+    if memory_mib:
+        cluster.members[0].wrapper = made_up_host(cluster.dir, {"memory.max": memory_mib * MIB})
+    return cluster, cluster.members[0]
+
+
+@contextlib.contextmanager
+def client_at_each_thread(member):
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(Client(member)) for _ in range(THREADS + 1)]
+        for client in clients:
+            client.status()
+        yield clients
+
+
+def call_all(clients, method, request):
+    calls = [getattr(client.kv, method).future(request, timeout=PATIENCE_S) for client in clients]
+    return [call.result() for call in calls]
+
+
+class StalledPut:
+    """Sends all but the last byte of 1.5 MB, which is as much as the slowest sender must send in 90 s."""
+
+    def __init__(self, member):
+        self.socket = http2.connect(member.client)
+        self.frames = http2.Frames(self.socket)
+        self.socket.sendall(http2.opening() + http2.frame(http2.HEADERS, http2.END_HEADERS, 1, http2.grpc_headers(PUT)))
+        rest, window = http2.grpc_message(field(1, b"stalled") + field(2, bytes(1500000)))[:-1], 65535
+        while rest:
+            size = min(window, 16384, len(rest))
+            self.socket.sendall(http2.frame(http2.DATA, 0, 1, rest[:size]))
+            rest, window = rest[size:], window - size
+            while not window:
+                _, _, stream, payload = self.frames.until(http2.WINDOW_UPDATE)
+                window += struct.unpack(">I", payload)[0] if stream == 1 else 0
+
+    def can_finish(self):
+        with self.socket:
+            self.socket.sendall(http2.frame(http2.DATA, http2.END_STREAM, 1, bytes(1)))
+            return not self.frames.until(http2.HEADERS)[1] & http2.END_STREAM
+
+
+def a_stalled_upload_holds_up_nobody():
+    cluster, member = lone(memory_mib=512)
+    with cluster:
+        stalled = StalledPut(member)
+        with client_at_each_thread(member) as clients:
+            call_all(clients, "Put", LARGE_PUT)
+        assert stalled.can_finish()
+
+
+def a_stalled_upload_makes_way_for_other_threads():
+    """In 128 MiB, only one such message can arrive at a time."""
+    cluster, member = lone(memory_mib=128)
+    with cluster:
+        stalled = StalledPut(member)
+        with client_at_each_thread(member) as clients:
+            call_all(clients, "Put", LARGE_PUT)
+        assert not stalled.can_finish()
+
+
+def one_connection_gets_more_than_its_threads_part():
+    """So its reads do not wait behind its writes."""
+    cluster, member = lone()
+    fault = Fault(member, DISK_FAULT, "member/wal")
+    with cluster, Client(member) as client:
+        client.put(b"k")
+        fault.set(stall=SYNC)
+        try:
+            puts = [client.kv.Put.future(LARGE_PUT, timeout=PATIENCE_S) for _ in range(12)]
+            wait_for(lambda: member.metric(PUTS_READ) > len(puts), "all writes have been read")
+            assert client.get(b"k", serializable=True).kvs
+        finally:
+            fault.clear()
+        assert all(put.result() for put in puts)
+
+
+def sorts_take_turns():
+    """Each needs more than a third of the memory for sorting, which is 512 KiB here."""
+    cluster, member = lone("--max-txn-ops=10000", memory_mib=8)
+    with cluster, client_at_each_thread(member) as clients:
+        keys = [b"k%04d" % n for n in range(5000)]
+        clients[0].txn(*(rpc.RequestOp(request_put=rpc.PutRequest(key=key, value=key[::-1])) for key in keys))
+        request = rpc.RangeRequest(key=b"k", range_end=b"l", sort_target=rpc.RangeRequest.VALUE)
+        first, *others = call_all(clients, "Range", request)
+        assert [kv.value for kv in first.kvs] == sorted(key[::-1] for key in keys)
+        assert all(other == first for other in others)
+
+
+def an_idle_member_gives_its_spares_back():
+    """A sanitizer keeps freed memory, so meson.build has a row for the plain build."""
+    cluster, member = lone("--unsafe-no-fsync")
+    with cluster, client_at_each_thread(member) as clients:
+        for _ in range(2):  # the first trim changes malloc's thresholds
+            call_all(clients, "Put", LARGE_PUT)
+            call_all(clients, "Range", rpc.RangeRequest(key=LARGE_PUT.key))
+            wait_for(lambda: member.memory_kib() < AT_REST_KIB, lambda: "%d KiB are given back" % member.memory_kib())
+        return "%d KiB" % member.memory_kib()
+
+
+ETCD, DISK_FAULT, *ONLY = sys.argv[1:]
+if not can_make_up_a_host():
+    skip("no control groups, or no namespaces for this user")
+leave(run_cases([a_stalled_upload_holds_up_nobody, a_stalled_upload_makes_way_for_other_threads,
+                 one_connection_gets_more_than_its_threads_part, sorts_take_turns, an_idle_member_gives_its_spares_back],
+                only=ONLY))
