@@ -14,7 +14,7 @@ subdir('fuzz')
 #
 # TIER is 'quick', 'essential', 'ordinary' or 'release' (docs/internals/testing.md). The options may be left out:
 #
-#   fronts   CORACLE_FRONTS for the members; 3 by default, and 0 is a member with one thread
+#   fronts   the members' client threads, if the test depends on them; otherwise a seed picks (harness/client_threads.py)
 #   build    'plain' for a test that cannot run under the address sanitizer, 'threads' for the thread sanitizer
 #   alone    true if no other test may run beside it
 #   timeout  seconds; it only ends a hang, and scripts/test.sh allows four times as many
@@ -31,9 +31,16 @@ foreach kind : ['integration', 'interop']
     tier = row[1]
     options = row.get(3, {})
     alone = options.get('alone', false)
+    if 'fronts' in options
+      fronts = {'CORACLE_FRONTS': options['fronts'].to_string()}
+    else
+      # Races show only with separate fronts.
+      apart = tier in ['quick', 'essential'] or options.get('build', '') == 'threads'
+      fronts = {'CORACLE_TEST_NAME': row[0], 'CORACLE_TEST_FRONTS': apart ? '3 32' : '0 3 32'}
+    endif
     test(row[0], debian_python, args: row[2],
       suite: [kind, tier] + options.get('build', []),
-      env: harness_path + {'CORACLE_FRONTS': options.get('fronts', 3).to_string()} + options.get('env', {}),
+      env: harness_path + fronts + options.get('env', {}),
       timeout: options.get('timeout', tier == 'release' ? 450 : 240),
       is_parallel: not alone, priority: alone ? -1 : 0,
       depends: process_test_needs + options.get('depends', []))

@@ -70,7 +70,8 @@ class Tally:
         else:
             print("\n".join(lines[-100:]), flush=True)
             self.failed.append(f"{title} ({result.verdict.value}; see {job.log()})")
-            self.last_words += ["", "--- " + title] + [line[:200] for line in lines[-12:]]
+            seeds = [line for line in lines[:-12] if line.startswith("SEED: ")]
+            self.last_words += ["", "--- " + title] + [line[:200] for line in seeds + lines[-12:]]
 
     def report(self) -> None:
         print("\n".join(self.last_words))

@@ -23,7 +23,7 @@ sanitizer reports in a process that the test started, or if one of its threads r
 import contextlib
 import os
 
-from harness import verdict
+from harness import client_threads, verdict
 
 # python3-etcd3's generated code is too old for the C extension of a newer protobuf, such as Fedora 45's.
 with contextlib.suppress(ImportError):
@@ -32,3 +32,4 @@ with contextlib.suppress(ImportError):
         os.environ.setdefault("PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION", "python")
 
 verdict.install()
+client_threads.install()

@@ -1,8 +1,8 @@
 # Packages on hosts made of namespaces. The service's sandbox leaves no room for a sanitizer.
 process_tests += [
   ['article-steps', 'ordinary', [files('steps_test.py'), build_root, files('../../../scripts/packages/stage.sh'),
-    clock_shift], {'build': 'plain'}],
-  ['article-package', 'ordinary', [files('package_test.py'), build_root], {'build': 'plain'}],
+    clock_shift], {'build': 'plain', 'fronts': 32}],
+  ['article-package', 'ordinary', [files('package_test.py'), build_root], {'build': 'plain', 'fronts': 32}],
   ['article-sources', 'essential', [files('sources_test.py')]],
   ['article-rpm', 'release', [files('rpm_test.py')], {'build': 'plain'}],
   ['article-from-3.3', 'release', [files('from_3_3_test.py'), build_root], {'build': 'plain'}],

@@ -3,7 +3,7 @@ process_tests += [
   ['hostile-port', 'ordinary', [files('port_test.py'), etcd_exe, '--cases', '20000'], {'fronts': 2}],
   ['hostile-port-memory', 'release', [files('port_test.py'), etcd_exe, '--seed', '3'],
     {'build': 'plain', 'fronts': 0}],
-  ['hostile-unread', 'essential', [files('unread_test.py'), etcd_exe, '--any-memory']],
+  ['hostile-unread', 'essential', [files('unread_test.py'), etcd_exe, '--any-memory'], {'fronts': 32}],
   ['hostile-unread-memory', 'ordinary', [files('unread_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['hostile-unread-large', 'release', [files('unread_test.py'), etcd_exe, '--large'],
     {'build': 'plain', 'fronts': 0}],

@@ -2,7 +2,7 @@
 # On a share of the processors, a node's Pods start too late for Helm.
 kubernetes_node = {'build': 'plain', 'alone': true, 'timeout': 900}
 process_tests += [
-  ['kubernetes-start-scripts', 'essential', [files('start_scripts_test.py'), etcd_exe, disk_fault], {'fronts': 1}],
+  ['kubernetes-start-scripts', 'essential', [files('start_scripts_test.py'), etcd_exe, disk_fault]],
   ['kubernetes-helm', 'release', [files('helm_test.py'), build_root], kubernetes_node],
   ['kubernetes-helm-states', 'release', [files('helm_states_test.py'), build_root], {'build': 'plain', 'timeout': 900}],
   ['kubernetes-helm-chaos', 'release', [files('helm_chaos_test.py'), build_root], kubernetes_node],

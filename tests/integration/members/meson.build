@@ -1,6 +1,6 @@
 # Members come and go.
 process_tests += [
-  ['members-changes', 'ordinary', [files('changes_test.py'), etcd_exe], {'fronts': 2}],
+  ['members-changes', 'ordinary', [files('changes_test.py'), etcd_exe]],
   ['members-churn', 'release', [files('changes_test.py'), etcd_exe, 'churn']],
   ['members-compare', 'ordinary', [files('compare_test.py'), etcd_exe], {'fronts': 0}],
   ['members-joining', 'ordinary', [files('joining_test.py'), etcd_exe, etcdutl_exe]],
@@ -16,7 +16,7 @@ process_tests += [
   ['members-names', 'ordinary', [files('names_test.py'), etcd_exe], {'fronts': 0}],
   ['members-names-snapshot', 'release', [files('names_test.py'), etcd_exe, 'snapshot']],
   ['members-links', 'ordinary', [files('links_test.py'), etcd_exe, '--members', '1', '--ways', '0,200', '--changes',
-    '3'], {'fronts': 1}],
+    '3']],
   ['members-links-far', 'release', [files('links_test.py'), etcd_exe, '--members', '2,5', '--ways', '150,300',
-    '--changes', '10'], {'fronts': 2, 'build': 'plain'}],
+    '--changes', '10'], {'build': 'plain'}],
 ]

@@ -1,7 +1,7 @@
 # Restores, backups and takeovers, and what operators do wrong with them.
 process_tests += [
-  ['restore-kept', 'quick', [files('kept_test.py'), etcd_exe], {'fronts': 1}],
-  ['restore-choice', 'ordinary', [files('choice_test.py'), etcd_exe, disk_fault], {'fronts': 1}],
+  ['restore-kept', 'quick', [files('kept_test.py'), etcd_exe]],
+  ['restore-choice', 'ordinary', [files('choice_test.py'), etcd_exe, disk_fault]],
   ['restore-service', 'ordinary', [files('service_test.py'), etcd_exe], {'fronts': 0}],
   ['restore-salvage', 'ordinary', [files('salvage_test.py'), etcd_exe], {'fronts': 0}],
   ['restore-others-files', 'ordinary', [files('others_files_test.py'), etcd_exe], {'fronts': 0}],

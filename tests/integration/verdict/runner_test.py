@@ -2,6 +2,7 @@
 """What scripts/test.sh makes of tests that pass, fail, skip, hang or are interrupted. Small programs play them."""
 import contextlib
 import io
+import re
 import signal
 import sys
 import tempfile
@@ -52,6 +53,14 @@ def an_unlisted_skip_fails_only_a_strict_run(folder):
     assert report.endswith("\n1 passed, 2 failed, 1 skipped\n"), report
 
 
+def a_failure_names_the_seed_of_its_threads(folder):
+    code = ("import os; os.environ.pop('CORACLE_FRONTS', None); os.environ.update(CORACLE_TEST_SEED='%d', "
+            "CORACLE_TEST_NAME='any', CORACLE_TEST_FRONTS='0 3 32'); import harness; exit('chatter\\n' * 200)")
+    report = report_of([job(folder, "run-%d" % n, code % seed) for n, seed in enumerate([0, 1, 2, 0])])
+    choices = set(re.findall(r"CORACLE_TEST_SEED=(\d) chose CORACLE_FRONTS=(\d+)", report))
+    assert sorted(count for _, count in choices) == ["0", "3", "32"], report
+
+
 def the_cpu_time_of_children_counts(folder):
     spin = "import os, time\nif os.fork(): os.wait()\nelse:\n    while time.process_time() < 0.3: pass"
     result, = run_jobs([job(folder, "spins", spin)])
@@ -72,4 +81,4 @@ def an_interrupted_run_goes_on(folder):
 
 with tempfile.TemporaryDirectory() as work:
     run_cases([every_end_is_counted, an_unlisted_skip_fails_only_a_strict_run, the_cpu_time_of_children_counts,
-               an_interrupted_run_goes_on], Path(work))
+               an_interrupted_run_goes_on, a_failure_names_the_seed_of_its_threads], Path(work))

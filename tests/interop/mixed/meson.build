@@ -1,7 +1,7 @@
 # Members of both kinds in one cluster. Which versions may stand together: docs/deploying/migration.md.
 process_tests += [
   ['mixed-upkeep-3.6', 'release', [files('upkeep_test.py'), etcd_exe, '3.6']],
-  ['mixed-upkeep-3.7', 'ordinary', [files('upkeep_test.py'), etcd_exe, '3.7'], {'fronts': 2}],
+  ['mixed-upkeep-3.7', 'ordinary', [files('upkeep_test.py'), etcd_exe, '3.7']],
   ['mixed-replace', 'release', [files('replace_test.py'), etcd_exe, 'etcd-3.7']],
 ]
 foreach kinds, tier : {'3.3,3.3,ours': 'release', '3.4,ours,ours': 'ordinary', '3.5,ours,ours': 'release',
@@ -17,7 +17,7 @@ endforeach
 foreach version, tier : etcd_tiers
   process_tests += [
     ['mixed-snapshots-' + version, tier, [files('snapshots_test.py'), etcd_exe, bench_exe,
-      version], {'fronts': 2}],
-    ['mixed-rolling-' + version, tier, [files('rolling_test.py'), etcd_exe, version], {'fronts': 1}],
+      version]],
+    ['mixed-rolling-' + version, tier, [files('rolling_test.py'), etcd_exe, version]],
   ]
 endforeach

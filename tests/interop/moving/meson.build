@@ -3,21 +3,20 @@ moving_programs = build_root / 'src/cmd'
 moving_scripts = meson.project_source_root() / 'scripts'
 process_tests += [
   ['moving-directories', 'ordinary', [files('directories_test.py'), moving_programs], {'fronts': 0}],
-  ['moving-downgrade', 'release', [files('downgrade_test.py'), moving_programs], {'fronts': 1}],
+  ['moving-downgrade', 'release', [files('downgrade_test.py'), moving_programs]],
   ['moving-killed-logs', 'ordinary', [files('killed_logs_test.py'), wal_tool, '60']],
-  ['moving-v2-keys-3.4', 'ordinary', [files('v2_keys_test.py'), moving_programs, '3.4'], {'fronts': 2}],
+  ['moving-v2-keys-3.4', 'ordinary', [files('v2_keys_test.py'), moving_programs, '3.4']],
   ['moving-v2-keys-3.5', 'release', [files('v2_keys_test.py'), moving_programs, '3.5', '--seed', '2']],
   ['moving-v2-keys-3.3', 'release', [files('v2_keys_test.py'), moving_programs, '3.3', '--seed', '3']],
-  ['moving-v2-clients', 'ordinary', [files('v2_clients_test.py'), moving_programs, '3.4', 'same_answers', 'rolling'],
-    {'fronts': 2}],
+  ['moving-v2-clients', 'ordinary', [files('v2_clients_test.py'), moving_programs, '3.4', 'same_answers', 'rolling']],
   ['moving-v2-doors', 'ordinary', [files('v2_doors_test.py'), moving_programs, '3.4', 'enabled_without_etcd']],
-  ['moving-v2-doors-all', 'release', [files('v2_doors_test.py'), moving_programs, '3.4'], {'fronts': 3}],
+  ['moving-v2-doors-all', 'release', [files('v2_doors_test.py'), moving_programs, '3.4']],
   ['moving-v2-sizes', 'ordinary', [files('v2_sizes_test.py'), moving_programs, '3.4', 'at_the_quota']],
   ['moving-v2-sizes-all', 'release', [files('v2_sizes_test.py'), moving_programs, '3.3'], {'build': 'plain'}],
   ['moving-v2-beside-3.6', 'release', [files('v2_beside_3_6_test.py'), moving_programs, '3.5']],
   ['moving-backups-3.3', 'release', [files('backups_test.py'), moving_programs, '3.3']],
   ['moving-backups-3.4', 'release', [files('backups_test.py'), moving_programs, '3.4']],
-  ['moving-pasts', 'ordinary', [files('pasts_test.py'), moving_programs, '1', '12', '17'], {'fronts': 2}],
+  ['moving-pasts', 'ordinary', [files('pasts_test.py'), moving_programs, '1', '12', '17']],
   ['moving-pasts-versions', 'release', [files('pasts_test.py'), moving_programs, '2-9']],
   ['moving-takeover-3.3', 'release', [files('takeover_test.py'), moving_programs, '3.3']],
   ['moving-takeover-3.4', 'release', [files('takeover_test.py'), moving_programs, '3.4']],
@@ -44,12 +43,12 @@ foreach release, suite : {'12': 'bookworm', '13': 'trixie'}
 endforeach
 foreach version, tier : etcd_tiers + {'3.5.1': 'release', '3.5.19': 'release'}
   process_tests += [
-    ['moving-matrix-' + version, tier, [files('matrix_test.py'), moving_programs, version], {'fronts': 2}],
+    ['moving-matrix-' + version, tier, [files('matrix_test.py'), moving_programs, version]],
     ['moving-live-' + version, version == '3.7' ? 'essential' : tier,
       [files('live_test.py'), moving_programs, version]],
   ]
 endforeach
 process_tests += [
-  ['moving-v2-users', 'ordinary', [files('v2_users_test.py'), moving_programs, '3.4', 'strangers', 'archive'], {'fronts': 3}],
+  ['moving-v2-users', 'ordinary', [files('v2_users_test.py'), moving_programs, '3.4', 'strangers', 'archive']],
   ['moving-v2-users-all', 'release', [files('v2_users_test.py'), moving_programs, '3.3']],
 ]

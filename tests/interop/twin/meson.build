@@ -11,7 +11,7 @@ process_tests += [
   ['twin-stories', 'release', twin + ['links-in-turn', 'disks-in-turn', '2', '45', 'slow-leader', 'frozen-leader',
     'thawed-follower', 'removed-and-cut', 'bad-links', '--rounds', '2'], twin_long],
   ['twin-bursts', 'release', twin + ['burst-slow-disks', 'burst-narrow-links', 'burst-long-links',
-    'burst-short-deadline', '--rounds', '2', '--at-once', '1'], twin_long],
+    'burst-short-deadline', '--rounds', '2', '--at-once', '1'], twin_long + {'fronts': 32}],
   ['twin-guests', 'release', twin + ['lost-quorum+kubernetes', 'lost-quorum+java', 'lost-quorum+python',
     '--rounds', '1', '--at-once', '2'], twin_long],
   ['twin-planted', 'release', twin + ['frozen-leader', '--plant=--election-timeout=10000'], twin_long],
