@@ -34,11 +34,16 @@ void proposals_register_metrics(void)
     metric_register(&refusals);
 }
 
-static bool backlog_refuses(const struct replica *self, struct bytes data)
+/* A write that has waited for credit gets it just when the writes before it are being applied. That
+ * backlog does not count, or the rest of every large burst would be refused. */
+static bool backlog_refuses(const struct replica *self, const struct replica_proposal *proposal)
 {
     uint64_t backlog = raft_commit(self->raft) - self->applied_index;
+    if (proposal->has_waited && proposal->arrival_backlog < backlog)
+        backlog = proposal->arrival_backlog;
     uint64_t max = self->settings.backlog_max + self->leases.revoke_count; /* not the clients' */
-    bool has_priority = self->settings.revoke_has_priority && request_is_lease_revoke(data);
+    bool has_priority =
+        self->settings.revoke_has_priority && request_is_lease_revoke(proposal->data);
     return backlog > (has_priority ? 2 * max : max);
 }
 
@@ -69,13 +74,14 @@ static void fail(struct replica *self, struct pending *p, err error)
 }
 
 /* Returns NULL if the proposal was refused and answered. */
-static struct pending *pending_new(struct replica *self, uint64_t token, uint64_t request_id,
-                                   enum replica_reply_kind kind, struct bytes data)
+static struct pending *pending_new(struct replica *self, const struct replica_proposal *from,
+                                   enum replica_reply_kind kind)
 {
+    uint64_t token = from->token, request_id = from->request_id;
     err refused = OK;
     if (decline_is_due(self) && decline_may(self, token))
         refused = ERR_DECLINED;
-    else if (backlog_refuses(self, data))
+    else if (backlog_refuses(self, from))
         refused = ERR_REQUEST_TOO_MANY_REQUESTS;
     else if (map_get(&self->proposals.pending, request_id))
         refused = ERR_EXISTS;
@@ -117,8 +123,7 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
     self->now_ms = now_ms;
     for (size_t i = 0; i < count; i++) {
         const struct replica_proposal *from = &proposals[i];
-        struct pending *p =
-            pending_new(self, from->token, from->request_id, REPLY_RESULT, from->data);
+        struct pending *p = pending_new(self, from, REPLY_RESULT);
         if (!p)
             continue;
         p->kind = PENDING_ENTRY;
@@ -172,8 +177,9 @@ void proposals_change_members(struct replica *self, uint64_t token,
     };
     bool overlaps = !list_empty(&self->proposals.unsent_changes) || awaits_last_change(self) ||
                     members_change_is_under_way(self);
-    struct pending *p =
-        pending_new(self, token, request_ids_take(self->ids, 1), REPLY_MEMBER, BYTES_NONE);
+    const struct replica_proposal from = {.token = token,
+                                          .request_id = request_ids_take(self->ids, 1)};
+    struct pending *p = pending_new(self, &from, REPLY_MEMBER);
     if (!p)
         return;
     list_push(&self->proposals.unsent_changes, &p->by_stage);

@@ -200,10 +200,12 @@ struct replica_proposal {
     struct raft_blob *blob;
     uint64_t deadline_ms; /* of its caller: it is not sent from then on; 0: none */
     uint64_t connection;  /* any number that tells it from the others, with which it takes turns */
-    bool crowds;          /* its connection has nearly used up its credit */
-    bool needs_room;      /* it waits while the quota is full (relief.h) */
-    bool until_swept;     /* a physical compaction: answered once it has finished, or has stood
-                           * still for the time below */
+    uint32_t arrival_backlog; /* if has_waited: entries committed but not applied when it arrived */
+    bool has_waited;          /* for credit */
+    bool crowds;              /* its connection has nearly used up its credit */
+    bool needs_room;          /* it waits while the quota is full (relief.h) */
+    bool until_swept;         /* a physical compaction: answered once it has finished, or has stood
+                               * still for the time below */
 };
 /* Takes its own references. Each is answered by one REPLY_RESULT, unsent with
  * ERR_REQUEST_TOO_MANY_REQUESTS (overload) or ERR_DECLINED. Without a leader it waits here until

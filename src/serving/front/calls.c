@@ -4,6 +4,8 @@
 #include "base/clock.h"
 #include "front/gateway.h"
 
+#include <sys/param.h>
+
 /* Some HTTP clients shut down their sending side right after the request, and read on. One that
  * does so later than this has waited first, and has now closed the connection. */
 #define HALF_CLOSE_NS UINT64_C(100000000)
@@ -121,6 +123,12 @@ static void end_reservation(struct request *request)
 static void wait_for_credit(struct request *request)
 {
     struct front *front = request->front;
+    if (front->admission.ready) {
+        const struct replica_view *view = front_view(front);
+        request->has_waited = true;
+        request->arrival_backlog =
+            (uint32_t)MIN(view->commit_index - view->applied_index, UINT32_MAX);
+    }
     request->kept = rpc_call_take_message(request->call, &request->raw);
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);

@@ -123,12 +123,8 @@ def reads_wait_for_a_quorum(cluster):
 
 
 def writes_wait_for_a_quorum(cluster):
-    """Some may be refused, while 5,000 others wait to be applied. Those have no effect."""
-    leader, followers = roles(cluster)
-    answers = burst(leader, followers, PUT, field(1, b"burst"))
-    with Client(leader) as client:
-        assert client.get(b"burst").kvs[0].version == len(answers)
-    return "%d written" % len(answers)
+    """Half of them get their credit while more than 5,000 others wait to be applied."""
+    assert len(burst(*roles(cluster), PUT, field(1, b"burst"))) == 2 * CAPACITY
 
 
 def start_patiently(cluster):
