@@ -7,9 +7,9 @@ bystander is served, and the burst ends.
 import contextlib
 import http.client
 import signal
+import statistics
 import struct
 import sys
-import time
 
 from harness import http2
 from harness.client import Client, wait_leader
@@ -22,7 +22,7 @@ from harness.waiting import PATIENCE_S, wait_for
 KEEP_ALIVE, TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseTimeToLive"
 CAPACITY = 16384  # of requests in progress, and of questions for the leader
 CONNECTIONS = 16
-UPKEEP_SHARE = 0.2  # of a core: timers look at a full queue, however few passes there are
+CLOCK_NOISE_S = 50e-6
 LEASES, MISSING_LEASE, TTL_S = range(1, 65), 99, 3600
 
 
@@ -68,13 +68,16 @@ def clients_renew_at_a_follower(cluster):
 
 
 def cost_of_passes(member):
-    """In seconds of CPU. The core's thread serves the peer port, so each of these requests makes it pass its queues."""
+    """The core's thread serves the peer port, so each of these requests makes it pass its queues. Returns their lower
+    quartile in seconds of CPU, which leaves out the work of timers."""
+    costs = []
     with contextlib.closing(http.client.HTTPConnection(member.peer_url.split("//")[1], timeout=PATIENCE_S)) as peer:
-        before = member.cpu_seconds()
-        for _ in range(1000):
+        for _ in range(300):
+            before = member.cpu_seconds()
             peer.request("GET", "/version")
             assert peer.getresponse().read()
-        return member.cpu_seconds() - before
+            costs.append(member.cpu_seconds() - before)
+    return max(statistics.quantiles(costs)[0], CLOCK_NOISE_S)
 
 
 def burst(member, frozen, path, message):
@@ -89,10 +92,9 @@ def burst(member, frozen, path, message):
         for connection in connections:
             connection.sendall(calls)
         wait_for(lambda: member.calls(method) == begun + 2 * CAPACITY, "all calls have arrived")
-        begin = time.monotonic()
         full_s = cost_of_passes(member)
-        print("%s: passes cost %.3f s, and %.3f s with empty queues" % (method, full_s, empty_s))
-        assert full_s < 5 * empty_s + UPKEEP_SHARE * (time.monotonic() - begin)
+        print("%s: passes cost %.6f s, and %.6f s with empty queues" % (method, full_s, empty_s))
+        assert full_s < 5 * empty_s
         with Client(member) as bystander:
             bystander.get(b"bystander", serializable=True)
             for other in frozen:
