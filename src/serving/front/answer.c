@@ -118,7 +118,10 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
     uint8_t numbers[6 * (1 + VARINT_BYTES_MAX)];
     struct bytes runs[3] = {BYTES_NONE, blob, BYTES_NONE};
     uint8_t *end;
-    if (walk->options.keys_only && !item->stripped) {
+    if (item->stripped) {
+        end = wire_put_prefix(frame, walk->field, blob.len);
+        runs[1].len = item->len - (size_t)(end - frame);
+    } else if (walk->options.keys_only) {
         struct mvcc_kv kv;
         TRY(mvcc_kv_decode(blob, &kv));
         struct wire_kv plain = answer_strip(&walk->options, &kv), rest = plain;
@@ -180,10 +183,9 @@ static err ring_fill(struct answer *self, const struct mvcc_view *view)
             break;
         self->ring_count++;
         if (next->stripped) {
-            uint8_t *copy = malloc(next->blob_bytes);
-            CHECK(copy);
-            next->stripped = memcpy(copy, next->stripped, next->blob_bytes);
-            budget_spend(&budget, next->blob_bytes / RING_KEY_BYTES);
+            answer_item_extend(self, &budget, next);
+            left -= next->followers;
+            budget_spend(&budget, (unsigned)(next->len / RING_KEY_BYTES));
         }
         if (revlog_slice_is_spent())
             break;
@@ -229,7 +231,7 @@ static err show_walk(struct answer *self, const struct mvcc_view *view, struct r
             return OK;
         }
         at->offset = 0;
-        at->items++;
+        at->items += 1 + shown->followers;
         self->ring_shown++;
         if (revlog_slice_is_spent())
             return ERR_AGAIN;
@@ -291,7 +293,7 @@ static uint64_t take_from_part(struct answer *self, uint64_t n)
         if (step < left)
             break;
         at->offset = 0;
-        at->items++;
+        at->items += 1 + ring_at(self, 0)->followers;
         free(ring_at(self, 0)->stripped);
         self->ring_first = (self->ring_first + 1) & (self->ring_cap - 1);
         self->ring_count--;

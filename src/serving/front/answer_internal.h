@@ -13,7 +13,8 @@
 struct answer_item {
     uint64_t seq;
     uint32_t blob_bytes;
-    uint64_t len; /* framed */
+    uint32_t followers; /* further items, which lie framed behind `stripped` */
+    uint64_t len;       /* framed, with the followers */
     /* A KeyValue of blob_bytes that was made from the index; NULL: the item is read from the log.
      * Lent until the next item is given. The ring owns a copy. */
     uint8_t *stripped;
@@ -81,6 +82,9 @@ void answer_walk_forget(struct answer *self, struct answer_walk *walk);
 MUST err answer_next_item(struct answer *self, struct answer_part *part,
                           const struct mvcc_view *view, unsigned *budget,
                           struct answer_item *ret_item, bool *ret_found);
+/* Adds followers to the stripped item that was given last, and gives it a copy of their bytes and
+ * its own, which the caller frees. */
+void answer_item_extend(struct answer *self, unsigned *budget, struct answer_item *item);
 /* The KeyValue that stands for an item; whole, but for its value where keys alone are shown. */
 MUST err answer_item_blob(struct answer *self, const struct answer_walk *walk,
                           const struct mvcc_view *view, const struct answer_item *item,

@@ -6,13 +6,14 @@
 #include "conns/bounds.h"
 #include "mvcc/store.h"
 
+#include <stdlib.h>
+#include <sys/param.h>
+
 /* Items that a walk keeps from measuring to sending. */
 #define KEPT_MAX 64
 /* Items of which it keeps only a word each, which spares sending a second walk of the index. A walk
  * that is sorted or filtered does so for any number. */
 #define SEQS_MAX 16384
-/* A walk of keys alone uses that memory for their encoded bytes instead. */
-#define ENCODED_BYTES_MAX (SEQS_MAX * sizeof(uint64_t))
 /* A word is a seq, and above it the length of the blob: 0 if that does not fit. */
 #define WORD_BLOB_BYTES_MAX (UINT64_MAX / (MVCC_SEQ_MAX + 1))
 /* Keys without an item that sending does not look at again. */
@@ -20,6 +21,7 @@
 /* Longer keys are sent from the log, so that a client that does not read holds no copies of them.
  */
 #define COPIED_KEY_BYTES_MAX 1024
+_Static_assert(MVCC_RUN_KEY_BYTES_MAX <= COPIED_KEY_BYTES_MAX, "runs are copied");
 
 /* Fields 1 to 4, the lease too where the answer was sorted by value (as etcd 3.7 does). */
 struct wire_kv answer_strip(const struct mvcc_range_options *options, const struct mvcc_kv *kv)
@@ -88,9 +90,7 @@ static err key_measure(struct answer *self, struct answer_walk *walk, const stru
     /* What sending will read from the log is checked while an error can still have a text. */
     if (kv.key.len > COPIED_KEY_BYTES_MAX || !walk_is_of_index(walk))
         TRY(mvcc_view_read_key(view, self->item.seq, &kv, &self->range.fault));
-    bool fits = walk_is_of_index(walk) && walk->remembers &&
-                walk->bytes + self->item.len <= ENCODED_BYTES_MAX;
-    if (walk->encoded.len != walk->bytes || !(fits || may_stay_small(self, walk))) {
+    if (walk->encoded.len != walk->bytes || !may_stay_small(self, walk)) {
         buf_done(&walk->encoded);
         return OK;
     }
@@ -199,10 +199,8 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
         keep_gap(self, walk);
     if (count + 1 == (uint64_t)walk->options.limit)
         walk->last_key = arena_copy(&self->request->arena, mvcc_range_key(&self->range));
-    if (walk_is_of_index(walk)) {
-        (void)walk_remembers(self, walk, count);
+    if (walk_is_of_index(walk))
         return;
-    }
     if (count >= KEPT_MAX) {
         bool keeps_seqs = picked || walk_remembers(self, walk, count);
         for (size_t i = 0; keeps_seqs && walk->kept && i < count; i++)
@@ -221,6 +219,15 @@ static void walk_keep(struct answer *self, struct answer_walk *walk, const struc
     }
     CHECK(walk->kept);
     walk->kept[count] = *item;
+}
+
+static void key_run_measure(struct answer *self, struct answer_walk *walk, unsigned *budget)
+{
+    struct buf *out = walk->encoded.len == walk->bytes ? &walk->encoded : NULL;
+    struct mvcc_key_run run = mvcc_range_run_keys(&self->range, *budget, walk->field, out);
+    *budget -= run.count;
+    walk->items += run.count;
+    walk->bytes += run.bytes;
 }
 
 err answer_walk_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
@@ -246,6 +253,8 @@ err answer_walk_measure(struct answer *self, struct answer_walk *walk, const str
         self->range.has_jumped = false;
         walk->items++;
         walk->bytes += self->item.len;
+        if (walk_is_of_index(walk))
+            key_run_measure(self, walk, budget);
         if (*budget == 0)
             return OK;
     }
@@ -305,7 +314,9 @@ static err item_again(struct answer *self, const struct answer_walk *walk,
     ret_item->len = wire_message_field_size(walk->field, inner);
     if (kv->key.len > COPIED_KEY_BYTES_MAX)
         return OK;
+    buf_clear(&self->stripped);
     TRY(buf_reserve(&self->stripped, inner));
+    self->stripped.len = inner;
     wire_put_kv(self->stripped.data, &plain);
     ret_item->stripped = self->stripped.data;
     ret_item->blob_bytes = (uint32_t)inner;
@@ -367,6 +378,23 @@ err answer_next_item(struct answer *self, struct answer_part *part, const struct
         TRY(next_by_range(self, walk, view, budget, ret_item, ret_found));
     self->given += *ret_found;
     return OK;
+}
+
+void answer_item_extend(struct answer *self, unsigned *budget, struct answer_item *item)
+{
+    const struct answer_walk *walk = self->filling->walk;
+    if (walk_is_of_index(walk)) {
+        uint64_t left = (self->gap ? self->gap->item : walk->items) - self->given;
+        struct mvcc_key_run run =
+            mvcc_range_run_keys(&self->range, MIN(left, *budget), walk->field, &self->stripped);
+        *budget -= run.count;
+        self->given += run.count;
+        item->followers = run.count;
+        item->len += run.bytes;
+    }
+    item->stripped = malloc(self->stripped.len);
+    CHECK(item->stripped);
+    memcpy(item->stripped, self->stripped.data, self->stripped.len);
 }
 
 err answer_check_start(struct answer *self, const struct mvcc_view *view)

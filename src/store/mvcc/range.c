@@ -12,9 +12,13 @@
 
 #include "base/budget.h"
 #include "base/check.h"
+#include "index/index_head.h"
+#include "index/index_tree.h"
 #include "mvcc/range_sort.h"
+#include "wire/splice.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum range_phase { RANGE_START, RANGE_WALK, RANGE_ROWS, RANGE_SORT, RANGE_GIVE, RANGE_ENDED };
 enum range_counting { COUNT_KNOWN, COUNT_WALKED, COUNT_HINTED, COUNT_ROWS };
@@ -277,6 +281,77 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
             range_skip_dead(self);
     }
     return OK;
+}
+
+/* ── Runs of keys ─────────────────────────────────────────────────────────────────────────────── */
+
+/* Fields of mvccpb.KeyValue. */
+enum { KV_KEY = 1, KV_CREATE, KV_MOD, KV_VERSION };
+
+static size_t kv_size(size_t key_bytes, const struct mvcc_head *head)
+{
+    return wire_message_field_size(KV_KEY, key_bytes) +
+           wire_varint_field_size(KV_CREATE, (uint64_t)head->create) +
+           wire_varint_field_size(KV_MOD, (uint64_t)head->main) +
+           wire_varint_field_size(KV_VERSION, (uint64_t)head->version);
+}
+
+static void kv_put(uint8_t *at, const struct tree_node *leaf, unsigned slot,
+                   const struct mvcc_head *head)
+{
+    size_t key_bytes = tree_key_bytes(leaf, slot);
+    at = wire_put_prefix(at, KV_KEY, key_bytes);
+    tree_key_write(leaf, slot, at);
+    at = wire_put_varint_field(at + key_bytes, KV_CREATE, (uint64_t)head->create);
+    at = wire_put_varint_field(at, KV_MOD, (uint64_t)head->main);
+    wire_put_varint_field(at, KV_VERSION, (uint64_t)head->version);
+}
+
+/* How many keys after the last item are in its leaf, in the span and below the limit. */
+static unsigned range_near_count(const struct mvcc_range *self)
+{
+    const struct mvcc_range_options *options = &self->options;
+    if (self->phase != RANGE_WALK || !self->view || !self->passed || self->descend ||
+        range_has_filters(options) || self->at.death.seq)
+        return 0;
+    const struct tree_node *leaf = self->at.path[self->at.depth];
+    unsigned first = self->at.slot[self->at.depth] + 1U, end = leaf->count;
+    bool equal;
+    if (options->span.kind == MVCC_SPAN_RANGE)
+        end = tree_lower(leaf, first, options->span.end, &equal);
+    uint64_t left = range_is_limited(self) ? (uint64_t)options->limit - self->given : UINT64_MAX;
+    return left ? (unsigned)MIN(end - first, left - 1) : 0;
+}
+
+struct mvcc_key_run mvcc_range_run_keys(struct mvcc_range *self, uint64_t count_max, uint32_t field,
+                                        struct buf *out)
+{
+    struct mvcc_key_run run = {0};
+    unsigned near = range_near_count(self);
+    if (near == 0)
+        return run;
+    const struct tree_node *leaf = self->at.path[self->at.depth];
+    unsigned first = self->at.slot[self->at.depth] + 1U;
+    for (; run.count < MIN(near, count_max); run.count++) {
+        unsigned slot = first + run.count;
+        size_t key_bytes = tree_key_bytes(leaf, slot);
+        struct mvcc_head head;
+        head_decode(tree_word(leaf, slot), &head);
+        if (head.seq > self->seq || !mvcc_head_is_live(&head) || key_bytes > MVCC_RUN_KEY_BYTES_MAX)
+            break;
+        size_t inner = kv_size(key_bytes, &head), len = wire_message_field_size(field, inner);
+        run.bytes += len;
+        if (!out)
+            continue;
+        CHECK(err_ok(buf_reserve(out, len)));
+        kv_put(wire_put_prefix(out->data + out->len, field, inner), leaf, slot, &head);
+        out->len += len;
+    }
+    self->at.slot[self->at.depth] += (uint16_t)run.count;
+    self->key_made = false;
+    self->given += run.count;
+    self->count += self->counting == COUNT_WALKED ? run.count : 0;
+    return run;
 }
 
 /* ── Counting ───────────────────────────────────────────────────────────────────────────────── */

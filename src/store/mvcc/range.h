@@ -114,6 +114,18 @@ struct bytes mvcc_range_key(struct mvcc_range *self);
  * sorted walk has to read for it. Fails: as mvcc_range_run. */
 MUST err mvcc_range_item_key(struct mvcc_range *self, const struct mvcc_view *view,
                              struct mvcc_kv *ret_kv);
+/* A shortcut for lists of keys alone, whose items cost less to send than to get one by one. After
+ * an item, it takes the next ones as far as the same leaf of the index has all about them: possibly
+ * none, and never the one that reaches the limit. Each is measured as a KeyValue without value and
+ * lease in a field with this number, and is appended to `out` unless that is NULL. Afterwards the
+ * last item's key is no longer valid. */
+#define MVCC_RUN_KEY_BYTES_MAX 256
+struct mvcc_key_run {
+    unsigned count;
+    size_t bytes;
+};
+struct mvcc_key_run mvcc_range_run_keys(struct mvcc_range *self, uint64_t count_max, uint32_t field,
+                                        struct buf *out);
 /* Reads the change of the key at which the walk stands, as mvcc_view_read does. A miss also fetches
  * the values of the next keys. */
 MUST err mvcc_range_read(struct mvcc_range *self, const struct mvcc_view *view, uint64_t seq,

@@ -216,6 +216,36 @@ def gaps(binary):
                     assert [kv.key for kv in inner.response_range.kvs] == (left if order == 1 else left[::-1])
 
 
+def keys_alone(binary):
+    """A list of keys alone is the whole list without values and leases, whatever lies between its plain keys."""
+    def key(n):
+        return b"k%05d" % n + b"x" * {1: 250, 2: 251, 3: 1100}.get(n % 401, n % 23)
+
+    def check(**options):
+        whole, alone = (client.get(key(5), keys_only=keys_only, **options) for keys_only in (False, True))
+        for kv in whole.kvs:
+            kv.value, kv.lease = b"", 0
+        assert alone == whole, options
+
+    with Cluster(binary, flags=["--max-txn-ops=10000"]) as cluster:
+        client = Client(cluster.members[0])
+        client.lease.LeaseGrant(rpc.LeaseGrantRequest(TTL=3600, ID=1), timeout=60)
+        revisions = [0]
+        for step, lease in ((1, 0), (37, 1)):
+            puts = [rpc.RequestOp(request_put=rpc.PutRequest(key=key(n), value=b"v", lease=lease))
+                    for n in range(0, 9000, step)]
+            revisions.append(client.kv.Txn(rpc.TxnRequest(success=puts), timeout=60).header.revision)
+        for first, count in ((20, 1), (22, 3), (1500, 700), (3000, 3000), (7000, 1)):
+            client.kv.DeleteRange(rpc.DeleteRangeRequest(key=key(first), range_end=key(first + count)), timeout=60)
+        for revision in revisions:
+            for limit in (0, 1, 2, 3, 64, 1000, 2500):
+                check(end=b"\0", revision=revision, limit=limit)
+            for end in (6, 7, 40, 8001):
+                check(end=key(end), revision=revision)
+        check(end=b"l", sort_order=rpc.RangeRequest.DESCEND)
+        check(end=b"l", max_mod_revision=revisions[1])
+
+
 def list_lengths(binary):
     """An answer remembers its items in three ways, by their number, and large values in another. All
     answers together remember only so much."""
@@ -392,7 +422,7 @@ def unknown_alarms(binary):
         member.stop()
 
 
-CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, pages, gaps, list_lengths,
+CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, pages, gaps, keys_alone, list_lengths,
          long_list_among_short_ones, unread_sorted_streams, url_as_authority, many_operations, damaged_values,
          unknown_alarms]
 
