@@ -23,6 +23,7 @@ import sys
 
 import archive
 import availability
+import busiest
 import clients
 import control_plane
 import cost
@@ -53,6 +54,7 @@ OTHER = "other"
 MODULES = [
     plain,
     everyday,
+    busiest,
     control_plane,
     secure,
     watches,
@@ -80,7 +82,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 # Their goals are absolute, and etcd would take far longer.
 LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These run only if --groups names them.
-NAMED = LARGE | {*control_plane.GROUPS, *cost.GROUPS, *secure.STORMS}
+NAMED = LARGE | {*busiest.GROUPS, *control_plane.GROUPS, *cost.GROUPS, *secure.STORMS}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held",
                 "held_tls", "replay", "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS,
@@ -107,7 +109,7 @@ def cpu_model() -> str:
 def newest_etcd() -> str:
     """etcd 3.7 if Go can build it, else Debian's."""
     try:
-        return str(foreign.build("etcd-3.7"))
+        return str(foreign.build("etcd-3.7-symbols"))
     except foreign.Unavailable:
         return "/usr/bin/etcd"
 

@@ -89,13 +89,13 @@ def find_go():
     return None
 
 
-def go_program(module, package, ordinary=False):
+def go_program(module, package, ordinary=False, link_flags="-s -w"):
     """The modules of one etcd release name the same versions, so they share Go's cache of compiled packages."""
     def build(folder):
         go = find_go()
         if not go:
             raise Unavailable("Go 1.24 or later is not installed")
-        failure = failure_of([go, "build", "-buildvcs=false", "-ldflags=-s -w", "-o", folder / "program", "./" + package],
+        failure = failure_of([go, "build", "-buildvcs=false", "-ldflags=" + link_flags, "-o", folder / "program", "./" + package],
                              SOURCES / module, GOFLAGS="-mod=readonly", GOWORK="off", CGO_ENABLED="0")
         if any(sign in failure for sign in GO_IS_OFFLINE):
             raise Unavailable("etcd's Go modules cannot be fetched")
@@ -116,6 +116,12 @@ def build_java(folder):
     fetch("jetcd", ["mvn", "-q", "-B", "-f", SOURCES / "java/pom.xml", MAVEN_COPY + "-dependencies",
                     "-DoutputDirectory=%s/lib" % folder], folder)
     compile_with(["javac", "-cp", "lib/*", "-d", ".", SOURCES / "java/Gauntlet.java"], folder)
+
+
+def build_zookeeper(folder):
+    require("java", "mvn")
+    fetch("ZooKeeper", ["mvn", "-q", "-B", "-f", ROOT / "bench/zookeeper/pom.xml", MAVEN_COPY + "-dependencies",
+                        "-DoutputDirectory=%s" % folder], folder)
 
 
 def find_protoc(folder):
@@ -235,6 +241,10 @@ RECIPES = {
     "go-actors": go_program("client37", "actors", ordinary=True),
     "go-crowd": go_program("client37", "crowd"),
     "scale": go_program("../../../bench/scale", ""),
+    "load": go_program("../../../bench/load", ""),
+    "etcd-3.7-symbols": go_program("etcd37", "member", link_flags="-w"),
+    "zookeeper": Recipe(build_zookeeper, ".", contents("../../../bench/zookeeper/*"), False),
+    "consul": conda_programs("consul=1.7.3", "consul"),
     "go-caller": go_program("client37", "caller", ordinary=True),
     "go-caller-3.6": go_program("etcd36", "caller"),
     "go-caller-3.5": go_program("etcd35", "caller"),
@@ -268,7 +278,7 @@ RECIPES = {
     "coracle-6631ab3": our_release("6631ab3", "etcd-backup"),
     "coracle-9ad6997": our_release("9ad6997", "etcd-backup"),
 }
-IN_NO_TIER = {"guest-selinux", "guest-arm64-16k"}
+IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "etcd-3.7-symbols", "zookeeper", "consul"}
 
 
 @functools.cache

@@ -1,0 +1,3 @@
+module coracle/bench/load
+
+go 1.26.8
