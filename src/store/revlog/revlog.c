@@ -249,9 +249,11 @@ err revlog_check_soon(const struct revlog *self, uint64_t seq, struct revlog_fau
         return OK;
     TRY(row_locate(self, seq, &segment, &row, fault));
     struct bytes place = segment_record_place(segment, row);
-    if (revlog_slice_want(segment, place, seq))
+    bool is_fetched;
+    TRY(revlog_slice_want(segment, place, seq, &is_fetched));
+    if (is_fetched)
         return OK;
-    err e = read_whole(segment, row, &record);
+    err e = segment_record_read(segment, row, &record);
     revlog_slice_charge(place.len);
     return err_is(e, ERR_CORRUPT) ? corrupt(self, segment, row, seq, fault) : e;
 }
@@ -264,7 +266,8 @@ err revlog_prefetch(const struct revlog *self, uint64_t seq)
         return OK;
     TRY(row_locate(self, seq, &segment, &row, NULL));
     struct bytes place = segment_record_place(segment, row);
-    return revlog_slice_want(segment, place, 0) ? OK : revlog_slice_touch(segment, place, 0);
+    bool is_fetched;
+    return revlog_slice_want(segment, place, 0, &is_fetched);
 }
 
 void revlog_expect(const struct revlog *self, uint64_t seq)

@@ -169,15 +169,19 @@ void revlog_slice_withdraw(void)
     current->want_bytes = current->want_count = 0;
 }
 
-bool revlog_slice_want(const struct segment *segment, struct bytes part, uint64_t check_seq)
+err revlog_slice_want(const struct segment *segment, struct bytes part, uint64_t check_seq,
+                      bool *ret_added)
 {
     struct revlog_slice *self = current;
-    if (!self || !self->reader || self->reader->may_block)
-        return false;
-    if (is_full(self) || !is_cold(self, segment, part))
-        return false;
-    add_want(self, segment, part, 0, check_seq);
-    return true;
+    *ret_added = false;
+    if (!self || !self->reader || self->reader->may_block || self->miss || is_full(self))
+        return revlog_slice_touch(segment, part, 0);
+    *ret_added = is_cold(self, segment, part);
+    if (*ret_added)
+        add_want(self, segment, part, 0, check_seq);
+    else
+        watch_clock(self, part.len);
+    return OK;
 }
 
 bool revlog_slice_fetches(void)

@@ -106,8 +106,9 @@ void revlog_slice_withdraw(void);
 
 /* Call before touching `part`. A miss fetches ahead_bytes more. Fails: ERR_AGAIN. */
 MUST err revlog_slice_touch(const struct segment *segment, struct bytes part, size_t ahead_bytes);
-/* Adds `part` to the fetch if it is cold, without a miss. Returns whether it did; it does not if
- * the fetch is full. */
-bool revlog_slice_want(const struct segment *segment, struct bytes part, uint64_t check_seq);
+/* Adds `part` to the fetch if it is cold, without a miss, and sets *ret_added. If it is not cold or
+ * the fetch is full, this is revlog_slice_touch. */
+MUST err revlog_slice_want(const struct segment *segment, struct bytes part, uint64_t check_seq,
+                           bool *ret_added);
 /* Whether misses are noticed, so that the thread need not read ahead by itself. */
 bool revlog_slice_fetches(void);
