@@ -40,21 +40,18 @@
   vars_files: [vars/common.yml]
   tasks:
     - name: Copy the snapshot
-      ansible.builtin.copy:
-        src: "{{ hostvars['localhost'].coracle_restore.snapshot }}"
-        dest: "{{ coracle_upload }}.db"
+      coracle.etcd.cluster:
+        step: upload
+        source: "{{ hostvars['localhost'].coracle_restore.snapshot }}"
+        target: "{{ coracle_upload }}.db"
         mode: "0600"
       diff: false
       when: hostvars['localhost'].coracle_restore.is_new and inventory_hostname in coracle_run.start
 
     - name: Stage the data
-      coracle.etcd.data:
-        state: staged
-        by_hand: "{{ coracle_run.by_hand }}"
-        data_dir: "{{ coracle_run.data_dirs[inventory_hostname] }}"
-        label: "{{ hostvars['localhost'].coracle_restore.label }}"
+      coracle.etcd.cluster:
+        step: stage
         snapshot: "{{ coracle_upload }}.db"
-        flags: "{{ hostvars['localhost'].coracle_restore.flags[inventory_hostname] | default([]) }}"
       when: hostvars['localhost'].coracle_restore.is_new
       register: coracle_staged
 
@@ -82,11 +79,8 @@
   vars_files: [vars/common.yml]
   tasks:
     - name: Swap the data
-      coracle.etcd.data:
-        state: swapped
-        by_hand: "{{ coracle_run.by_hand }}"
-        data_dir: "{{ coracle_run.data_dirs[inventory_hostname] }}"
-        label: "{{ hostvars['localhost'].coracle_restore.label }}"
+      coracle.etcd.cluster:
+        step: swap
       register: coracle_swapped
 
 - name: Check the hosts

@@ -14,22 +14,24 @@
   vars_files: [vars/common.yml]
   tasks:
     - name: Copy the package
-      ansible.builtin.copy:
-        src: "{{ coracle_run.packages[inventory_hostname] }}"
-        dest: "{{ coracle_upload }}{{ coracle_run.packages[inventory_hostname] | splitext | last }}"
+      coracle.etcd.cluster:
+        step: upload
+        source: "{{ coracle_run.packages[inventory_hostname] }}"
+        target: "{{ coracle_upload }}{{ coracle_run.packages[inventory_hostname] | splitext | last }}"
         mode: "0644"
 
     - name: Copy the package that replaces an RPM of etcd
-      ansible.builtin.copy:
-        src: "{{ coracle_run.takeovers[inventory_hostname] }}"
-        dest: "{{ coracle_upload }}-takeover.rpm"
+      coracle.etcd.cluster:
+        step: upload
+        source: "{{ coracle_run.takeovers[inventory_hostname] }}"
+        target: "{{ coracle_upload }}-takeover.rpm"
         mode: "0644"
       when: inventory_hostname in coracle_run.takeovers
 
     - name: Run the new release's preflight
-      coracle.etcd.software:
+      coracle.etcd.cluster:
+        step: check_package
         path: "{{ coracle_upload }}{{ coracle_run.packages[inventory_hostname] | splitext | last }}"
-        state: checked
       register: coracle_checked
 
     - name: Ask each host's member
@@ -54,7 +56,8 @@
       loop: "{{ coracle_upgrade.questions }}"
 
     - name: Open port 2379 between the members
-      coracle.etcd.member_ports:
+      coracle.etcd.cluster:
+        step: admit_members
       delegate_to: "{{ item }}"
       loop: "{{ coracle_plan.admit_members }}"
 

@@ -154,17 +154,19 @@ class Site:
         self.admin.write("/root/output", "")
         return self.admin.spawn("exec setsid -w bash -e /root/commands >/root/output 2>&1", stdin=subprocess.DEVNULL)
 
-    def type(self, commands, fails_with=None):
-        began = time.monotonic()
-        status = self._start(commands).wait(1500)
+    def type(self, commands, fails_with=None, meanwhile=None):
+        began, running = time.monotonic(), self._start(commands)
+        if meanwhile:
+            meanwhile(running)
+        status = running.wait(1500)
         output = self.admin.read("/root/output")
         print("%4.0f s at load %.1f, status %d: %s" % (
             time.monotonic() - began, os.getloadavg()[0], status, commands.strip()), flush=True)
         assert bool(status) == bool(fails_with) and (fails_with or "") in output, output[-5000:]
         return output
 
-    def play(self, words, fails_with=None):
-        return self.type("ansible-playbook -i production.ini coracle.etcd." + words, fails_with)
+    def play(self, words, fails_with=None, meanwhile=None):
+        return self.type("ansible-playbook -i production.ini coracle.etcd." + words, fails_with, meanwhile)
 
     def follow(self, heading, number=1, fails_with=None):
         commands = ledger.blocks("ansible.md", heading)[number - 1][0]

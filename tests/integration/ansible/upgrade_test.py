@@ -47,6 +47,8 @@ def old_release(site):
     site.admin.sh("set -e; . %s/env.sh; for key in $(seq 10); do head -c 1000000 /dev/urandom | etcdctl put $key; done" % FOLDER)
     for host in site.hosts.values():
         host.sh(FILL_DISK)
+        if not FROM_0_3_0:
+            host.sh("systemctl enable --now etcd-drill.timer")  # as the playbooks of 0.4.0 did
 
 
 def rules_of_0_3_0(site):
@@ -116,7 +118,9 @@ def no_alert_fires(site):
                   "systemd-run --unit scraper prometheus --config.file /tmp/p.yml --storage.tsdb.path /tmp/p" % FOLDER)
     wait_for(lambda: len(query("coracle_archive_healthy == 1")) == 3 and len(query("sum_over_time(up[1m]) > 5")) == 9,
              "the rules have seen all members, backups and archivers", 300)
-    assert not query("ALERTS"), query("ALERTS")
+    # The tight disks have cost old snapshots.
+    assert FROM_0_3_0 or query('ALERTS{alertname="EtcdRestorePointsLost",kind="snapshot"}')
+    assert not query('ALERTS unless ALERTS{alertname="EtcdRestorePointsLost",kind="snapshot"}'), query("ALERTS")
     site.admin.sh("systemctl stop scraper")
     for host in site.hosts.values():
         host.sh("mount -o remount,size=1g /srv/disk")

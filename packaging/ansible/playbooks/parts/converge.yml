@@ -21,7 +21,6 @@
   hosts: "{{ coracle_hosts }}"
   gather_facts: false
   strategy: ansible.builtin.linear
-  any_errors_fatal: true
   become: true
   vars_files: [../vars/common.yml]
   tasks:
@@ -29,6 +28,16 @@
       coracle.etcd.cluster:
         step: configure
       register: coracle_configured
+      ignore_unreachable: true
+      ignore_errors: true # the next play decides
+
+    - name: Give the restored cluster its users
+      coracle.etcd.cluster:
+        step: restore_users
+      when: coracle_run.playbook == 'restore'
+      throttle: 1
+      ignore_unreachable: true
+      ignore_errors: true # noqa: ignore-errors
 
 - name: Change one member at a time
   hosts: "{{ coracle_control }}"
@@ -36,9 +45,13 @@
   become: true
   vars_files: [../vars/common.yml]
   tasks:
+    - name: Choose the hosts that go on
+      coracle.etcd.cluster:
+        step: regroup
+      register: coracle_plan
+
     - name: Wait for the cluster
       coracle.etcd.cluster:
-        require: configured
         step: schedule
       delegate_to: "{{ coracle_via }}"
       register: coracle_schedule
@@ -62,6 +75,10 @@
     - name: Add new members
       ansible.builtin.include_tasks: ../tasks/join.yml
       loop: "{{ coracle_schedule.join }}"
+
+    - name: Stop unless all hosts are configured
+      coracle.etcd.cluster:
+        require: configured
 
 - name: Finish
   ansible.builtin.import_playbook: finish.yml

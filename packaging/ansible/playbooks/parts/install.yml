@@ -9,20 +9,22 @@
   vars_files: [../vars/common.yml]
   tasks:
     - name: Copy the package
-      ansible.builtin.copy:
-        src: "{{ coracle_run.packages[inventory_hostname] }}"
-        dest: "{{ coracle_upload }}{{ coracle_run.packages[inventory_hostname] | splitext | last }}"
+      coracle.etcd.cluster:
+        step: upload
+        source: "{{ coracle_run.packages[inventory_hostname] }}"
+        target: "{{ coracle_upload }}{{ coracle_run.packages[inventory_hostname] | splitext | last }}"
         mode: "0644"
       when: inventory_hostname in coracle_run.packages
 
     - name: Install the package
-      coracle.etcd.software:
+      coracle.etcd.cluster:
+        step: install_package
         path: "{{ coracle_upload }}{{ coracle_run.packages[inventory_hostname] | splitext | last }}"
-        state: installed
       when: inventory_hostname in coracle_run.packages
 
     - name: Synchronise the clock
-      coracle.etcd.time_sync:
+      coracle.etcd.cluster:
+        step: sync_time
       when: inventory_hostname in coracle_run.enrol and not coracle_run.by_hand and coracle_time_sync | default(true) | bool
       register: coracle_prepared
 

@@ -13,18 +13,31 @@
       delegate_to: "{{ coracle_via }}"
       loop: "{{ coracle_plan.stop }}"
 
-    - name: Stop it
-      ansible.builtin.systemd:
-        name: etcd.service
-        state: stopped
-      delegate_to: "{{ item }}"
-      loop: "{{ coracle_plan.stop }}"
+    - name: Stop and remove it
+      block:
+        - name: Stop it
+          coracle.etcd.cluster:
+            step: set_service
+            state: stopped
+          delegate_to: "{{ item }}"
+          loop: "{{ coracle_plan.stop }}"
 
-    - name: Remove it from the member list
-      coracle.etcd.cluster:
-        step: remove
-      delegate_to: "{{ coracle_via }}"
-      when: coracle_plan.target_leaves
+        - name: Remove it from the member list
+          coracle.etcd.cluster:
+            step: remove
+          delegate_to: "{{ coracle_via }}"
+          when: coracle_plan.target_leaves
+      rescue:
+        - name: Start it again
+          coracle.etcd.cluster:
+            step: set_service
+            state: started
+          delegate_to: "{{ item }}"
+          loop: "{{ coracle_plan.stop }}"
+
+        - name: Give up
+          coracle.etcd.cluster:
+            step: give_up_removal
 
     - name: Set its data aside
       coracle.etcd.cluster:

@@ -1,7 +1,7 @@
 ---
 - name: Stop the survivors, and read their logs
-  coracle.etcd.survivor:
-    data_dir: "{{ coracle_plan.data_dirs[item] }}"
+  coracle.etcd.cluster:
+    step: stop_survivor
   delegate_to: "{{ item }}"
   loop: "{{ coracle_plan.survivors }}"
   register: coracle_stopped

@@ -15,11 +15,8 @@
       delegate_to: "{{ coracle_via }}"
 
     - name: Copy the data to /var/backups on {{ item }}
-      coracle.etcd.data:
-        state: copied
-        data_dir: "{{ hostvars[item].coracle_checked.v2.data }}"
-        wal_dir: "{{ hostvars[item].coracle_checked.v2.wal }}"
-        label: "{{ coracle_plan.label }}"
+      coracle.etcd.cluster:
+        step: copy_data
       delegate_to: "{{ item }}"
 
 - name: Wait until the cluster can spare {{ item }}
@@ -29,15 +26,15 @@
   delegate_to: "{{ coracle_via }}"
 
 - name: Install the package on {{ item }}
-  coracle.etcd.software:
+  coracle.etcd.cluster:
+    step: install_package
     path: "{{ coracle_upload }}{{ coracle_run.packages[item] | splitext | last }}"
     takeover: "{{ coracle_upload ~ '-takeover.rpm' if item in coracle_plan.takeovers else omit }}"
-    state: installed
   delegate_to: "{{ item }}"
 
 - name: Start the stopped member {{ item }}
-  ansible.builtin.systemd:
-    name: etcd.service
+  coracle.etcd.cluster:
+    step: set_service
     state: started
   delegate_to: "{{ item }}"
   when: item in coracle_plan.start

@@ -8,8 +8,11 @@ options:
   settings: {description: The text of backup.conf., type: str}
   keys: {description: The text of the file that BACKUP_KEY_FILE names., type: str}
   metrics_address: {description: Where to serve the metrics of nightly backups and drills., type: str}
-  drill: {description: Try the backups even if their settings have not changed., type: bool}
-  save: {description: Make a nightly backup even if the present programs and settings have made the last., type: bool}
+  proof:
+    description:
+      - C(changes) tries the backups if their settings have changed, and C(fresh) always. Without it nothing is tried.
+      - C(current) is like C(fresh), but accepts a snapshot that the present programs and settings have made.
+    choices: [changes, current, fresh]
   timeout: {description: Seconds to wait for the archiver., type: int}
 """
 
@@ -106,15 +109,12 @@ def current_snapshot(host: Host, program: Path) -> str:
     found = re.match(r"ok: (.*), revision", output)
     if status or not found or host.succeeds("systemctl", "is-failed", "etcd-backup.service"):
         return ""
-    changed_at = max(path.stat().st_ctime for path in (program, BACKUP_SETTINGS, SETTINGS, *TLS.glob("*")))
+    changed_at = max(path.stat().st_ctime for path in (program, BACKUP_SETTINGS, SETTINGS, *TLS.glob("*"))
+                     if path.exists())
     return found.group(1) if Path(found.group(1)).stat().st_mtime > changed_at else ""
 
 
-def prove_nightly(host: Host, program: Path, is_due: bool) -> str:
-    """Each snapshot stays for a day, so a deploy that runs every few minutes must not make one each time."""
-    current = "" if is_due else current_snapshot(host, program)
-    if current:
-        return f"No backup was made. {current} is intact, and newer than the programs and settings."
+def save(host: Host) -> str:
     host.attempt("systemctl", "reset-failed", "etcd-backup.service")
     since = time.strftime("%Y-%m-%d %H:%M:%S")
     if not host.succeeds("systemctl", "start", "etcd-backup.service"):
@@ -148,26 +148,37 @@ def drill(host: Host, program: Path) -> str:
             time.sleep(10 if awaits_timeline else 2)
 
 
+def turn_on(host: Host) -> bool:
+    """Comes before any proof, so a backup that fails today is tried again each night. Returns whether it is new."""
+    is_new = write_settings(host) or not host.is_enabled("etcd-backup.timer") or not nightly_metrics().exists()
+    switch(host, "etcd-backup.timer", True)
+    switch(host, "etcd-archive.service", bool(setting("BACKUP_ARCHIVE")))
+    if not wants_drills(host):  # the archiver has its own schedule, so the timer is never turned on
+        switch(host, "etcd-drill.timer", False)
+    serve_metrics(host)
+    return is_new
+
+
 def main(host: Host) -> Result:
-    program, is_new = (our_programs(host) or Path()) / "etcd-backup", False
+    program, proof = (our_programs(host) or Path()) / "etcd-backup", host.params["proof"]
+    is_new = bool(host.params["settings"]) and turn_on(host)
     report: List[str] = []
-    if host.params["settings"]:
-        is_new = write_settings(host) or not host.is_enabled("etcd-backup.timer") or not nightly_metrics().exists()
-        switch(host, "etcd-archive.service", bool(setting("BACKUP_ARCHIVE")))
-        if not wants_drills(host):  # the archiver has its own schedule, so the timer is never turned on
-            switch(host, "etcd-drill.timer", False)
-        serve_metrics(host)
+    if not proof or (proof == "changes" and not is_new):
+        return {"report": report, "has_saved": False}
     # A host that has come from etcd may have a unit of that name with the operator's own script.
     is_ours = "etcd-backup(8)" in host.unit_property("etcd-backup.service", "Documentation")
-    if is_new or (host.params["drill"] and is_ours and host.is_enabled("etcd-backup.timer")):
-        report.append(prove_nightly(host, program, is_new or host.params["save"]))
-    if host.params["settings"]:
-        switch(host, "etcd-backup.timer", True)
-    if (is_new or host.params["drill"]) and wants_drills(host):
+    saves = is_new or (is_ours and host.is_enabled("etcd-backup.timer"))
+    # Each snapshot stays for a day, so a playbook that runs every few minutes must not make one each time.
+    current = current_snapshot(host, program) if saves and proof == "current" and not is_new else ""
+    if current:
+        report.append(f"No backup was made. {current} is intact, and newer than the programs and settings.")
+    elif saves:
+        report.append(save(host))
+    if wants_drills(host):
         report.append(drill(host, program))
-    return {"report": report}
+    return {"report": report, "has_saved": saves and not current}
 
 
 if __name__ == "__main__":
-    Host(settings={"no_log": True}, keys={"no_log": True}, metrics_address={}, drill={"type": "bool"},
-         save={"type": "bool"}, timeout={"type": "int"}).serve(main)
+    Host(settings={"no_log": True}, keys={"no_log": True}, metrics_address={},
+         proof={"choices": ["changes", "current", "fresh"]}, timeout={"type": "int"}).serve(main)

@@ -9,10 +9,11 @@ options:
     description:
       - C(staged) restores a snapshot into C(restore-LABEL), while the member may run.
       - C(swapped) stops the member, and puts the staged data in place. It does nothing if nothing is staged.
-      - C(retired) disables the services, sets the data aside, and deletes the member's keys and credentials.
+      - C(emptied) disables the member, and sets its data aside. The backups stay on, as with C(swapped).
+      - C(retired) also disables the backups, and deletes the member's keys and credentials.
       - C(copied) stops etcd while it copies the data to C(/var/backups/etcd-before-upgrade-LABEL).
       - C(started) starts a member that was set up by hand. Without data it joins the peers in I(join).
-    choices: [staged, swapped, retired, copied, started]
+    choices: [staged, swapped, emptied, retired, copied, started]
     required: true
   data_dir: {description: The data directory., type: path, required: true}
   by_hand: {description: 'The host keeps its settings, its keys and the owner of its data.', type: bool}
@@ -32,7 +33,7 @@ from ..module_utils import files
 from ..module_utils.etcdctl import our_programs
 from ..module_utils.host import BACKUP_SETTINGS, PROFILE, TLS, Failure, Host, drill_metrics, has_data
 
-BACKUP_UNITS = ("etcd-archive.service", "etcd-backup.timer", "etcd-backup-metrics.socket")
+BACKUP_UNITS = ("etcd-archive.service", "etcd-backup.timer", "etcd-backup-metrics.socket", "etcd-drill.timer")
 JOIN_DROP_IN = Path("/etc/systemd/system/etcd.service.d/ansible-join.conf")
 # Staged in place of `member` for a read replica, which joins again with no data.
 EMPTY = "empty"
@@ -64,12 +65,15 @@ def stage(host: Host, data_dir: Path, staged: Path) -> None:
     files.sync(data_dir)
 
 
+def disable(host: Host, *units: str) -> None:
+    loaded = [unit for unit in units if host.unit_property(unit, "LoadState") == "loaded"]
+    if loaded:
+        host.change("systemctl", "disable", "--now", *loaded)
+
+
 def set_aside(host: Host, data_dir: Path) -> None:
     """The service stays disabled until its settings fit its data again."""
-    units = [unit for unit in (*(() if host.params["by_hand"] else BACKUP_UNITS), "etcd.service")
-             if host.unit_property(unit, "LoadState") == "loaded"]
-    if units:
-        host.change("systemctl", "disable", "--now", *units)
+    disable(host, "etcd.service")
     if (data_dir / "member").exists():
         old = data_dir / ("old-" + host.params["label"])
         make_folder(host, old)
@@ -87,13 +91,17 @@ def swap(host: Host, data_dir: Path, staged: Path) -> None:
         files.sync(data_dir)
 
 
-def retire(host: Host, data_dir: Path) -> None:
+def empty(host: Host, data_dir: Path) -> None:
     set_aside(host, data_dir)
-    if not host.params["by_hand"]:
-        host.attempt("systemctl", "disable", "--now", "etcd-drill.timer")
-        # No drill would refresh the metrics, so an alert about them would never end.
-        host.run("rm", "-f", drill_metrics(), BACKUP_SETTINGS, PROFILE, *filter(None, [host.params["key_file"]]),
-                 *(TLS / f"{name}.pem" for name in ("server", "peer", "backup")))
+    if not host.params["by_hand"] and not host.is_enabled("etcd-drill.timer"):
+        host.run("rm", "-f", drill_metrics())  # no drill would refresh them, so an alert would never end
+
+
+def retire(host: Host, data_dir: Path) -> None:
+    disable(host, *BACKUP_UNITS)
+    empty(host, data_dir)
+    host.run("rm", "-f", BACKUP_SETTINGS, PROFILE, *filter(None, [host.params["key_file"]]),
+             *(TLS / f"{name}.pem" for name in ("server", "peer", "backup")))
 
 
 def start(host: Host, data_dir: Path) -> None:
@@ -120,8 +128,8 @@ def copy(host: Host, data_dir: Path) -> None:
     if shutil.disk_usage(COPIES).free < need:  # the member may share this disk
         raise Failure(f"the backup of etcd's v2 keys needs {need >> 20} MiB of free disk space in {COPIES}")
     ran = host.process() is not None
-    host.run("systemctl", "stop", "etcd.service")
     try:
+        host.run("systemctl", "stop", "etcd.service")
         for name, part in parts.items():
             host.run("cp", "-aLT", part, unfinished / "member" / name)
     finally:
@@ -134,14 +142,14 @@ def copy(host: Host, data_dir: Path) -> None:
 
 def main(host: Host) -> None:
     state, data_dir = host.params["state"], Path(host.params["data_dir"])
-    if state in ("retired", "copied", "started"):
-        {"retired": retire, "copied": copy, "started": start}[state](host, data_dir)
+    if state in ("emptied", "retired", "copied", "started"):
+        {"emptied": empty, "retired": retire, "copied": copy, "started": start}[state](host, data_dir)
     else:
         (stage if state == "staged" else swap)(host, data_dir, data_dir / ("restore-" + host.params["label"]))
 
 
 if __name__ == "__main__":
-    Host(state={"choices": ["staged", "swapped", "retired", "copied", "started"], "required": True}, wal_dir={},
-         by_hand={"type": "bool"}, join={}, key_file={},
+    Host(state={"choices": ["staged", "swapped", "emptied", "retired", "copied", "started"], "required": True},
+         wal_dir={}, by_hand={"type": "bool"}, join={}, key_file={},
          data_dir={"type": "path", "required": True}, label={"required": True}, snapshot={"type": "path"},
          flags={"type": "list", "elements": "str"}).serve(main)

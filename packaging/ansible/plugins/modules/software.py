@@ -102,7 +102,6 @@ def redirect(program: Path) -> None:
 
 
 def install(host: Host, package: Path) -> None:
-    ran = host.process() is not None
     if not is_installed(host, package):
         if package.suffix == ".deb":
             apt(host, "install", package)
@@ -114,14 +113,22 @@ def install(host: Host, package: Path) -> None:
     outdated = outdated_program(host)
     if outdated and outdated.parent != PROGRAM.parent and outdated.resolve() != PROGRAM:
         redirect(outdated)
-    if outdated or (ran and not host.process()):
+    if outdated:
         host.change("systemctl", "restart", "etcd.service")
 
 
 def main(host: Host) -> Optional[Result]:
     if host.params["state"] == "checked":
         return check(host, Path(host.params["path"]))
-    install(host, Path(host.params["path"]))
+    ran = host.process() is not None
+    try:
+        install(host, Path(host.params["path"]))
+    except (Failure, OSError):
+        if ran:  # the old package's scripts may have stopped the member
+            host.attempt("systemctl", "start", "etcd.service")
+        raise
+    if ran and not host.process():
+        host.change("systemctl", "restart", "etcd.service")
     return None
 
 

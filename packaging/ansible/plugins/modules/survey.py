@@ -141,6 +141,7 @@ def inspect(host: Host, data_dir: Path) -> Result:
         "has_foreign_unit": bool(unit) and not is_our_unit,
         "shuts_out_members": firewall.shuts_out_members(),
         "runs": process is not None,
+        "has_backups": bool(written_setting("ANSIBLE_CLUSTER")) and host.is_enabled("etcd-backup.timer"),
         "has_open_log": process is not None and has_open_log(process),
         "has_data": has_data(data_dir),
         "is_data_dir_shared": is_shared(host, data_dir),

@@ -40,6 +40,7 @@ class Link(Protocol):
     def call(self, module: str, **arguments: Any) -> Result: ...
     def login_uid(self) -> int: ...
     def drop_become(self) -> None: ...
+    def upload(self, source: str, target: str, mode: str) -> bool: ...
     def fetch(self, source: str, target: Path) -> None: ...
     def delete(self, path: str) -> None: ...
 
@@ -88,13 +89,18 @@ class Cluster:
     def here(self) -> Member:
         return self.inventory[self.link.host]
 
-    def require_result(self, name: str) -> None:
-        """Fails unless each planned host has passed the task that registers coracle_NAME."""
+    def behind(self, name: str) -> list[str]:
+        """The planned hosts that have not passed the task that registers coracle_NAME."""
         results = {member.host: member.get(name, {"failed": True}) for member in self.planned("hosts")}
-        behind = [host for host, result in results.items() if result.get("failed") or result.get("unreachable")]
+        return [host for host, result in results.items() if result.get("failed") or result.get("unreachable")]
+
+    def has_started_majority(self) -> bool:
+        return 2 * len(set(self.plan["start"]) - set(self.behind("configured"))) > len(self.plan["start"])
+
+    def require_result(self, name: str) -> None:
+        behind = self.behind(name)
         if behind:
-            raise Failure(f"The last step is not complete on {', '.join(behind)}. Fix the error above, and run the "
-                          "playbook again.")
+            raise Failure(f"A step is not complete on {', '.join(behind)}. Its error is above.")
 
     def claim(self) -> None:
         """Keeps a second playbook out. Each task has its own process, so no descriptor lasts for the whole run."""

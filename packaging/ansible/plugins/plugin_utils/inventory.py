@@ -58,6 +58,7 @@ class Survey:
     has_foreign_unit: bool = False
     shuts_out_members: bool = False  # from port 2379, by the rules of these playbooks
     runs: bool = False
+    has_backups: bool = False  # with the settings of these playbooks, and turned on
     has_open_log: bool = False
     has_data: bool = False  # in the inventory's data directory
     is_data_dir_shared: bool = False

@@ -384,6 +384,20 @@ def routes(cluster: Cluster, plan: Plan) -> Result:
     return {"via": via.host, "has_canary": has_canary, "endpoints": [m.client_url for m in voters]}
 
 
+def regroup(cluster: Cluster) -> Result:
+    """A restore or a replacement has stopped members, and one host's failure must not keep the others stopped.
+    Returns the plan without work for the hosts that could not be configured."""
+    plan, behind = cluster.plan, cluster.behind("configured")
+    voters = [m for m in cluster.planned("hosts") if m.host not in behind and m.client_url in plan["endpoints"]]
+    is_replacing = cluster.playbook == "replace" and not set(plan["enrol"]) & set(behind)
+    if not (behind and voters and (is_replacing or (cluster.playbook == "restore" and cluster.has_started_majority()))):
+        cluster.require_result("configured")
+        return dict(plan)
+    return {**plan, **{key: [host for host in plan[key] if host not in behind] for key in ("start", "enrol")},
+            "via": voters[0].host if plan["via"] in behind else plan["via"],
+            "endpoints": [member.client_url for member in voters]}
+
+
 def make_plan(cluster: Cluster) -> Result:
     members, playbook = list(cluster.inventory.values()), cluster.playbook
     unknown: list[str] = []
@@ -408,6 +422,6 @@ def make_plan(cluster: Cluster) -> Result:
     except Failure as failure:
         raise Failure("\n".join([str(failure), *unknown, "Nothing was changed."])) from failure
     cluster.plan = {**asdict(plan), **routes(cluster, plan), "playbook": playbook, "folder": str(cluster.folder),
-                    "by_hand": cluster.by_hand, "unknown": unknown, "data_dirs": {m.host: m.data_dir for m in members}}
+                    "by_hand": cluster.by_hand, "unknown": unknown}
     return {**cluster.plan, "report": report.describe(cluster),
             "questions": [] if cluster.only_checks else report.questions(cluster)}

@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 
 from ..module_utils.host import Failure, Result
-from . import identity, report, settings, steps
+from . import hosts, identity, report, settings, steps
 from .cluster import Cluster, parse_members
 from .inventory import Member, refuse
 
@@ -109,6 +109,11 @@ def survivors(cluster: Cluster, members: list[Member]) -> list[Member]:
     return found
 
 
+def stop_survivor(cluster: Cluster) -> Result:
+    found = cluster.call("survivor", data_dir=cluster.here.data_dir)
+    return {key: found[key] for key in ("log_end", "cluster_id")}
+
+
 def choose_survivor(cluster: Cluster) -> Result:
     """As in an election of raft, the last entry's term counts first, and then its index."""
     stopped = {each["item"]: each for each in cluster.results["coracle_stopped"]["results"]}
@@ -185,6 +190,12 @@ def prepare(cluster: Cluster) -> Result:
             "questions": [] if cluster.only_checks or has_asked else report.question(cluster, question)}
 
 
+def stage(cluster: Cluster, snapshot: str) -> None:
+    prepared = cluster.results["coracle_restore"]
+    hosts.set_data(cluster, "staged", prepared["label"], snapshot=snapshot,
+                   flags=list(prepared["flags"].get(cluster.here.host, [])))
+
+
 def commit(cluster: Cluster) -> None:
     """All members get new keys, because lost hosts still have the old ones."""
     record, prepared = cluster.record, cluster.results["coracle_restore"]
@@ -198,3 +209,16 @@ def commit(cluster: Cluster) -> None:
                       "hosts": identity.digest(cluster.planned("hosts"))}
     cluster.save()
     (cluster.folder / FROM_ARCHIVE).unlink(missing_ok=True)
+
+
+def swap(cluster: Cluster) -> None:
+    hosts.set_data(cluster, "swapped", cluster.results["coracle_restore"]["label"])
+
+
+def users(cluster: Cluster) -> None:
+    """The backup may lack authentication, or the users of the hosts' backups. So each host in turn tries to set them up
+    as soon as a majority serves."""
+    if (not cluster.record.restore.get("serves") and cluster.has_started_majority() and
+            cluster.here.host not in cluster.behind("configured")):
+        cluster.member_list(min(steps.SETTLING_S, cluster.timeout_s))
+        steps.users(cluster)

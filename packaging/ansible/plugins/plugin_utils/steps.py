@@ -162,6 +162,11 @@ def remove(cluster: Cluster) -> None:
     change_members(cluster, lambda listed: all(entry.id != old_id for entry in listed), "remove", old_id)
 
 
+def give_up_removal(cluster: Cluster) -> None:
+    raise Failure(f"The cluster has not confirmed the removal of {cluster.plan['target']}. The error is above." +
+                  " The member was started again." * bool(cluster.plan["stop"]))
+
+
 def revoke(cluster: Cluster) -> None:
     name = str(cluster.plan["target"])
     forget(cluster, name)
