@@ -137,24 +137,23 @@ static int64_t step_measure_copies(const void *ctx)
 static struct textfile_gauge oldest_gauge(const struct reach *reach, const char *labels)
 {
     return (struct textfile_gauge){
-        "coracle_backup_oldest_restore_point_timestamp_seconds",
-        reach->oldest_s,
-        "When the oldest snapshot or copy was saved; 0 if there is none.",
-        labels,
-        NULL,
-        !reach->is_measured};
+        .name = "coracle_backup_oldest_restore_point_timestamp_seconds",
+        .value = reach->oldest_s,
+        .help = "When the oldest snapshot or copy was saved; 0 if there is none.",
+        .labels = labels,
+        .is_unknown = !reach->is_measured};
 }
 
 static struct textfile_gauge lost_gauge(const struct reach *reach, const char *labels,
                                         struct arena *arena)
 {
     return (struct textfile_gauge){
-        "coracle_backup_lost_restore_points",
-        reach->lost_count,
-        "Days whose snapshot or copy is gone although BACKUP_KEEP would keep it.",
-        labels,
-        reach->day_count ? reach_comment(reach, arena) : NULL,
-        !reach->is_measured};
+        .name = "coracle_backup_lost_restore_points",
+        .value = reach->lost_count,
+        .help = "Days whose snapshot or copy is gone although BACKUP_KEEP would keep it.",
+        .labels = labels,
+        .comment = reach->day_count ? reach_comment(reach, arena) : NULL,
+        .is_unknown = !reach->is_measured};
 }
 
 static bool write_metrics(const struct nightly *self, bool has_failed, int64_t saved_at_s)

@@ -28,9 +28,9 @@
 #define UNTIL_REVISION (sizeof "etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-" - 1)
 #define KEEP_SUFFIX    ".keep"
 
-#define BYTES_PER_TAG_BYTE  1024 /* encryption adds less than that */
-#define MEASURE_PATIENCE_MS 3000 /* the metrics of a failed night must not wait for a dead bucket \
-                                  */
+#define BYTES_PER_TAG_BYTE 1024 /* encryption adds less than that */
+/* The metrics of a failed night must not wait for a dead bucket. */
+#define MEASURE_PATIENCE_MS 3000
 
 struct copy {
     const char *name; /* without the host */

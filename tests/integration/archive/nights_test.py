@@ -51,15 +51,15 @@ class Site:
         """The next backup lacks the space of so many snapshots."""
         self.resize(shutil.disk_usage(self.disk).used + RESERVE + (1 - snapshots) * self.files()[-1].stat().st_size)
 
-    def run(self, *words, status=0, before=()):
+    def run(self, *words, status=0):
         settings = self.settings | {"CLOCK_SHIFT_S": self.now - int(time.time())}
-        return run(*before, self.program, "--config=/dev/null", *words, status=status,
+        return run(self.program, "--config=/dev/null", *words, status=status,
                    environment={name: str(value) for name, value in settings.items()})
 
-    def night(self, **how):
+    def night(self, status=0):
         self.now += DAY_S
         earlier = set(self.disk.parent.rglob("*.db"))
-        done = self.run(**how)
+        done = self.run(status=status)
         for path in set(self.disk.parent.rglob("*.db")) - earlier:
             os.utime(path, (self.now, self.now))
         return done
@@ -114,19 +114,25 @@ def a_tight_night_costs_two_or_none(site):
     assert site.nights(1)[:-2] == old[-1:] and site.metric(LOST) == 0
 
 
-def failed_nights_share_the_allowance(member):
-    """Each night fails after it has made space, and something else takes that space."""
-    small_files = ["sh", "-c", 'trap "" XFSZ; ulimit -f 8; exec "$@"', "sh"]
-    with open_site(member) as site:
-        old = site.nights(7)
-        for lack, gone, kept in (.5, 1, "remaining "), (1.5, 1, ""), (.5, 2, "remaining "), (.5, 2, ""):
-            site.lack(lack)
-            said = site.night(status=1, before=small_files).stderr
-            assert site.files() == old[gone:] and site.metric(LOST) == gone and "the %ssnapshots in" % kept in said, said
-        site.lack(-.5)
-        site.night()
-        site.lack(1.5)
-        assert site.nights(1)[:-2] == old[4:] and sorted(site.disk.iterdir()) == site.files()
+@both_kinds
+def failed_nights_share_the_allowance(site):
+    """Each night fails for a lack of inodes after it has made space, and something else takes that space."""
+    old = site.nights(7)
+    run("mount", "-o", "remount,nr_inodes=100", site.disk)
+    for lack, gone, removes in (.5, 1, True), (1.5, 1, False), (.5, 2, True), (.5, 2, False):
+        site.lack(lack)
+        said = site.night(status=1).stderr
+        assert site.files() == old[gone:] and site.metric(LOST) == gone, said
+        assert ("the remaining snapshots" in said) == (removes and site.kind == "snapshot"), said
+        for mark in site.disk.rglob(".etcd-*"):
+            os.utime(mark, (site.now - DAY_S,) * 2)  # it must not pass for the leftover of a killed run
+    for program in [BACKUP, foreign.previous("etcd-backup")] * (site.kind == "copy"):
+        assert len(run(program, "copies", site.disk).stdout.splitlines()) == 5
+    run("mount", "-o", "remount,nr_inodes=10000", site.disk)
+    site.lack(-.5)
+    site.night()
+    site.lack(1.5)
+    assert site.nights(1)[:-2] == old[4:] and not list(site.disk.rglob(".etcd-*"))
 
 
 @both_kinds
