@@ -112,7 +112,8 @@ def group_busiest(binary: str, bench: Bench, quick: bool) -> Figures:
             called = cluster.members if work.at_all_members else [first]
             seconds: Figures = {}
             report = make_calls(meter(first, seconds), endpoints=",".join(str(m.secure_client) for m in called),
-                                connections=len(called), identity=folder + "/root", total=work.calls, **work.flags)
+                                connections=len(called), identity=folder + "/root",
+                                total=work.calls // 2 if quick else work.calls, **work.flags)
             figures["busiest_" + key] = seconds["busiest"] * 1e6 / report["calls"]
             figures["busiest_%s_all" % key] = seconds["all"] * 1e6 / report["calls"]
     return figures
