@@ -202,7 +202,7 @@ def main() -> None:
               bench.seconds, statistics.median(bench.own_cpu_us or [0])))
     if args.quick:
         print("Short (--quick): a tenth of the keys in million, snapshot and growth, a fifth in compaction, "
-              "3,000 leases, a quarter of the Pods.\n")
+              "3,000 leases, a quarter of the Pods, half of the calls in busiest.\n")
     table(results)
     for failure in failures:
         print("\nFailed: %s" % failure.split("\n")[0])

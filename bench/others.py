@@ -168,6 +168,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3, help="figures are their medians")
     parser.add_argument("--seconds", type=float, default=1, help="of each load")
     args = parser.parse_args()
+    os.environ.setdefault("CORACLE_FRONTS", "")  # what a member chooses
     starts: dict[str, Callable[[ExitStack], System]] = {
         "floor": start_floor, "coracle": partial(start_etcd, args.ours), "zookeeper": start_zookeeper,
         "etcd": lambda stack: start_etcd(foreign.build("etcd-3.7"), stack), "consul": start_consul}
