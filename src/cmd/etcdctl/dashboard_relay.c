@@ -2,7 +2,7 @@
  *
  *     start ─> [log in] ─> fetch ─> head, pieces ─> end
  *                 ▲          │
- *                 └── 401 ───┘  once, if etcdctl's token has expired
+ *                 └──────────┘  once, if etcdctl's token is no longer valid
  *
  * Of the browser's headers only Authorization passes. etcdctl's token never reaches the browser. */
 #include "base/check.h"
@@ -16,6 +16,7 @@
 
 #define ARENA_BYTES    4096
 #define ANSWER_MS      60000 /* the page's own longest timeout */
+#define LOGIN_MS_MAX   8000  /* the page gives up on its overview after 10 s */
 #define LOGIN_PAUSE_MS 15000
 /* A browser that falls this far behind a watch is disconnected. */
 #define UNSENT_BYTES_MAX ((size_t)32 << 20)
@@ -28,6 +29,7 @@ struct relay {
     struct client_page_call *call;  /* the login or the fetch; its end may free the relay */
     struct client_page_request request, login;
     struct arena arena;
+    struct buf refusal;   /* a body that is held back, because a new login may help */
     bool sends_own_token; /* etcdctl's, and not one of the page's */
     bool may_log_in;
 };
@@ -104,6 +106,7 @@ static void relay_free(struct relay *self)
 {
     if (self->exchange)
         http_exchange_set_data(self->exchange, NULL);
+    buf_done(&self->refusal);
     arena_wipe(&self->arena);
     arena_done(&self->arena);
     free(self);
@@ -124,9 +127,7 @@ static void on_head(void *ctx, const struct http_fetch *fetch)
 {
     struct relay *self = ctx;
     unsigned status = http_fetch_status(fetch);
-    if (status == 401 && self->may_log_in && self->request.authorization)
-        free(TAKE(self->member->token));
-    else
+    if ((status != 400 && status != 401) || !self->may_log_in || !self->request.authorization)
         begin_answer(self->exchange, status, http_fetch_header(fetch, "content-type"),
                      http_fetch_header(fetch, "content-security-policy"));
 }
@@ -134,10 +135,19 @@ static void on_head(void *ctx, const struct http_fetch *fetch)
 static void on_piece(void *ctx, struct bytes piece)
 {
     struct relay *self = ctx;
-    if (http_exchange_unsent_bytes(self->exchange) > UNSENT_BYTES_MAX)
+    if (http_exchange_unsent_bytes(self->exchange) + self->refusal.len > UNSENT_BYTES_MAX)
         client_page_cancel(self->call);
     else if (http_response_has_begun(self->exchange))
         http_response_body(self->exchange, piece);
+    else
+        CHECK(err_ok(buf_append(&self->refusal, piece)));
+}
+
+/* Any change of users or roles outdates a JWT, and members answer that with 400. */
+static bool blames_token(struct relay *self, unsigned status)
+{
+    return status == 401 || strstr(arena_copy_str(&self->arena, buf_bytes(&self->refusal)),
+                                   err_text(ERR_AUTH_OLD_REVISION));
 }
 
 static void on_fetched(void *ctx, err result, const struct client_page *page)
@@ -152,9 +162,14 @@ static void on_fetched(void *ctx, err result, const struct client_page *page)
         dashboard_refuse(exchange, 502,
                          arena_printf(&self->arena, "No answer from %s: %s",
                                       self->member->authority, page->failure));
-    } else { /* on_head has dropped the token */
+    } else if (blames_token(self, page->status)) {
+        free(TAKE(self->member->token));
         proceed(self);
         return;
+    } else {
+        begin_answer(exchange, page->status, BYTES_NONE, BYTES_NONE);
+        http_response_body(exchange, buf_bytes(&self->refusal));
+        http_response_end(exchange);
     }
     relay_free(self);
 }
@@ -167,6 +182,8 @@ static void proceed(struct relay *self)
     if (self->may_log_in && !member->token && clock_mono_ms() >= member->login_not_before_ms) {
         self->may_log_in = false;
         self->login = login_request(member);
+        if (self->login.timeout_ms > LOGIN_MS_MAX)
+            self->login.timeout_ms = LOGIN_MS_MAX;
         self->call = client_page_start(self->pages, &self->login, &self->arena, &logging_in, self);
         return;
     }

@@ -127,6 +127,16 @@ def it_opens_without_a_quorum(cluster):
         dashboard.ask(READ)
 
 
+def it_renews_an_outdated_jwt():
+    with Cluster(ETCD, 1, [f"--auth-token=jwt,priv-key={PKI}/root.key,sign-method=HS256", "--bcrypt-cost=4"],
+                 tls=PKI) as cluster:
+        enable_auth(cluster.members[0], PASSWORD)
+        with Dashboard(cluster.members, LOGIN) as dashboard:
+            as_root(cluster.members[0], "role", "add", "new")
+            dashboard.ask(READ)
+            assert "future revision" in dashboard.ask("range?q=" + parameter({"key": b64(b"k"), "revision": 9}), status=400)
+
+
 def main():
     with Cluster(ETCD, 2, ["--client-cert-auth", "--bcrypt-cost=4"], tls=PKI) as cluster:
         member = cluster.members[0]
@@ -138,6 +148,7 @@ def main():
                          a_watch_ends_with_its_browser, mistakes_end_the_start, it_stops_during_a_watch):
                 case(dashboard, member)
         it_opens_without_a_quorum(cluster)
+    it_renews_an_outdated_jwt()
 
 
 if __name__ == "__main__":
