@@ -288,12 +288,14 @@ static bool is_on_this_host(const struct url *url)
 }
 
 /* If the peer URL is this host's and is listed under another name, the likeliest mistake is a
- * copied --name. etcd's text blames the URL. */
+ * copied --name. etcd's text blames the URL, and is right if that was left at its default. */
 static const char *blame_name(struct arena *arena, const struct cluster_list *self,
                               const struct config *config, const char *reason)
 {
     const struct url *url = config->advertise_peer_urls.items;
-    for (size_t i = 0; i < self->count && config->advertise_peer_urls.count; i++) {
+    if (!config->advertise_peer_urls.count || strcmp(url->text, "http://localhost:2380") == 0)
+        return reason;
+    for (size_t i = 0; i < self->count; i++) {
         const char *name = self->members[i].name;
         if (name[0] && strcmp(name, config->name) != 0 &&
             has_address(arena, &self->members[i].peer_urls, url) && is_on_this_host(url))

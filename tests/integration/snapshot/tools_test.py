@@ -272,6 +272,8 @@ def check_errors(ours, directory):
     refused("Error: snapshot missing hash but --skip-hash-check=false", 1, bare, "--data-dir", target)
     refused("Error: expected sha256 [", 1, bad, "--data-dir", target)
     refused("Error: invalid database", 1, torn, "--data-dir", target)
+    refused("Error: --initial-cluster has b=http://127.0.0.1:2381 but missing from", 1, saved, "--data-dir", target,
+            "--name=b", "--initial-cluster=a=http://127.0.0.1:2380,b=http://127.0.0.1:2381")
     assert os.listdir(target) == [], "a refusal makes nothing"
     ours(ours.utl, "snapshot", "restore", bare, "--data-dir", target, "--skip-hash-check")
     assert os.listdir(target) == ["member"]
