@@ -1,4 +1,4 @@
-# Packs the static programs. scripts/packages/rpm.sh defines tree, pre_script and the two versions.
+# Packs the static programs. scripts/packages/rpm.sh defines tree, scripts and the two versions.
 # One package serves CentOS 7 and its successors, so it uses nothing that rpm 4.11 lacks, and no
 # macro of a distribution.
 
@@ -50,7 +50,7 @@ cp -a "%{tree}/." "%{buildroot}"
 mv "%{buildroot}/usr/share/zsh/vendor-completions" "%{buildroot}/usr/share/zsh/site-functions"
 install -d -m 700 "%{buildroot}/var/lib/etcd"
 
-%pre -f %{pre_script}
+%pre -f %{scripts}/pre
 
 %post
 # rpm replaces settings that nobody has edited, but the member's data depends on them.
@@ -68,17 +68,9 @@ fi
     echo "coracle: etcd.service did not start: see 'journalctl -u etcd'" >&2
 rm -rf %{state}
 
-%preun
-if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
-    systemctl --no-reload disable etcd.service etcd-backup.timer etcd-archive.service etcd-drill.timer || :
-    systemctl stop etcd.service etcd-backup.timer etcd-archive.service etcd-drill.timer || :
-fi
+%preun -f %{scripts}/preun
 
-%postun
-if [ -d /run/systemd/system ]; then
-    systemctl daemon-reload || :
-    [ "$1" = 0 ] || systemctl try-restart etcd.service etcd-archive.service || :
-fi
+%postun -f %{scripts}/postun
 
 %files
 %defattr(-, root, root, -)

@@ -1,17 +1,26 @@
 #!/bin/sh
 # Run by `meson install`: lays out what the packages hold, and copies it into the folders that Meson
-# was configured with. Meson installs the programs itself. Settings that exist are left alone.
+# was configured with. Settings that exist are left alone.
 set -eu
 prefix=$1 bindir=$2 libexecdir=$3 libdir=$4 includedir=$5 datadir=$6 mandir=$7 sysconfdir=$8
 build=$MESON_BUILD_ROOT
 scripts=$MESON_SOURCE_ROOT/scripts
 [ -z "${MESON_INSTALL_DRY_RUN:-}" ] || exit 0
+# shellcheck source=packaging/ownership.sh
+. "$MESON_SOURCE_ROOT/packaging/ownership.sh"
+root=${DESTDIR:-}
+refuse_to_replace_etcd "$root$bindir" "$root$prefix/lib/systemd/system"
+refuse_to_replace_backups "$root$bindir" "$root$libexecdir" "$root$prefix/lib/systemd/system"
+# Units below /usr/local hide those below /usr.
+[ "$prefix" != /usr/local ] || refuse_to_replace_backups "$root$bindir" "$root$libexecdir" "$root/usr/lib/systemd/system"
 umask 022
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 
 "$scripts/packages/stage.sh" "$build" "$tree"
-rm -r "${tree:?}/usr/bin"
+for program in "$tree"/usr/bin/*; do
+    cp "$build/src/cmd/${program##*/}" "$program" # with its debugging information
+done
 if [ -e "$build/src/clients/library/libcoracle.so.1" ]; then # a static build has no library
     "$scripts/package-library.sh" --prefix "$tree/usr" "$build"
     sed -i "s|^prefix=.*|prefix=$prefix|; s|^libdir=.*|libdir=$libdir|; s|^includedir=.*|includedir=$includedir|" \
@@ -29,6 +38,7 @@ cd "$tree"
 find . ! -type d | sort | while read -r file; do
     case $file in
     ./etc/*) target=$sysconfdir/${file#./etc/} ;;
+    ./usr/bin/*) target=$bindir/${file#./usr/bin/} ;;
     ./usr/include/*) target=$includedir/${file#./usr/include/} ;;
     ./usr/libexec/*) target=$libexecdir/${file#./usr/libexec/} ;;
     ./usr/lib/libcoracle* | ./usr/lib/pkgconfig/*) target=$libdir/${file#./usr/lib/} ;;
@@ -36,7 +46,7 @@ find . ! -type d | sort | while read -r file; do
     ./usr/share/*) target=$datadir/${file#./usr/share/} ;;
     *) target=$prefix/${file#./usr/} ;;
     esac
-    target=${DESTDIR:-}$target
+    target=$root$target
     case $file in
     ./etc/*) [ ! -e "$target" ] || continue ;;
     *) echo "$target" >>"$build/meson-logs/install-log.txt" ;; # for `ninja uninstall`

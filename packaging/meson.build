@@ -1,4 +1,5 @@
-# `meson install`: Meson installs the programs, and install.sh all the rest that the packages hold.
+# `meson install`: install.sh installs all that the packages hold. That includes the programs, because
+# Meson would replace others' files of the same names before any script could object.
 if meson.is_cross_build()
   warning('A cross build installs only the programs, because the rest is made by running them')
 else

@@ -31,8 +31,7 @@ else
 fi
 
 script() { # name, folder
-    sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd;}' \
-        -e '/^#PREFLIGHT#$/{r packaging/preflight.sh' -e 'd;}' "packaging/deb/$1" >"$2/$1"
+    expand_script "packaging/deb/$1" >"$2/$1"
     chmod 755 "$2/$1"
 }
 mkdir -p "$tree/DEBIAN" "$tree/usr/share/coracle"

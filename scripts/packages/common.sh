@@ -65,3 +65,10 @@ deb_depends() {
         echo "${found#shlibs:Depends=}"
     fi
 }
+
+# Prints a script of packaging/, with the shared functions in the place of their marks.
+expand_script() { # path
+    sed -e '/^#COMMON#$/{r packaging/deb/common.sh' -e 'd;}' \
+        -e '/^#PREFLIGHT#$/{r packaging/preflight.sh' -e 'd;}' \
+        -e '/^#OWNERSHIP#$/{r packaging/ownership.sh' -e 'd;}' "$1"
+}

@@ -18,10 +18,11 @@ for file in "$work/etcd" "$work/tree/etc/etcd/etcd.conf" packaging/systemd/etcd.
     gzip -n <"$file" | base64 -w 1000
     echo END_
 done >"$work/files"
-sed -e '/^#PREFLIGHT#$/{r packaging/preflight.sh' -e 'd;}' -e "/#FILES#/{r $work/files" -e 'd;}' \
-    packaging/rpm/pre >"$work/pre"
+for name in pre preun postun; do
+    expand_script packaging/rpm/$name | sed -e "/#FILES#/{r $work/files" -e 'd;}' >"$work/$name"
+done
 
-rpmbuild --quiet -bb --define "_topdir $work/rpm" --define "tree $work/tree" --define "pre_script $work/pre" \
+rpmbuild --quiet -bb --define "_topdir $work/rpm" --define "tree $work/tree" --define "scripts $work" \
     --define "coracle_version $version" --define "etcd_version $etcd_version" packaging/coracle.spec >&2
 install -D -m 644 -t "$dest" "$work"/rpm/RPMS/*/*.rpm
 echo "$dest/$(basename "$work"/rpm/RPMS/*/coracle-*.rpm)"

@@ -82,7 +82,7 @@ etcdctl_lib = static_library('etcdctl', files(
 etcdctl_dep = declare_dependency(link_with: etcdctl_lib, dependencies: etcdctl_deps,
   include_directories: etcdctl_inc)
 etcdctl_exe = executable('etcdctl', files('etcdctl/main.c'), dependencies: [etcdctl_dep],
-  install: true)
+  install: meson.is_cross_build())
 
 etcdutl_deps = [snapshot_dep]
 etcdutl_exe = executable('etcdutl', files(
@@ -97,7 +97,8 @@ etcdutl_exe = executable('etcdutl', files(
   'etcdutl/commands.c',
   'etcdutl/issued.c',
   'etcdutl/main.c',
-), dependencies: etcdutl_deps, include_directories: include_directories('.'), install: true)
+), dependencies: etcdutl_deps, include_directories: include_directories('.'),
+  install: meson.is_cross_build())
 
 backup_moment_src = files('backup/days.c', 'backup/moment.c') # tests link them too
 backup_deps = [archiver_dep, conns_dep]
@@ -131,7 +132,8 @@ backup_exe = executable('etcd-backup', files(
   'backup/stock.c',
   'backup/textfile.c',
 ), dependencies: backup_deps, c_args: '-DSETTINGS_DIR="@0@"'.format(settings_dir),
-  include_directories: include_directories('.'), install: true)
+  include_directories: include_directories('.'),
+  install: meson.is_cross_build())
 
 etcd_deps = [cli_dep, proxy_dep, server_dep, doctor_dep]
 etcd_exe = executable('etcd', files(
@@ -145,7 +147,8 @@ etcd_exe = executable('etcd', files(
   c_args: '-fno-lto', # allocator.c needs its callers' addresses, so it must not be inlined
   link_args: [lto_link_args,
     '-Wl,--wrap=malloc,--wrap=calloc,--wrap=aligned_alloc,--wrap=realloc,--wrap=free'],
-  include_directories: include_directories('.'), install: true)
+  include_directories: include_directories('.'),
+  install: meson.is_cross_build())
 
 # The load generator, but for its main, so that its tests can link it.
 bench_deps = [base_dep, cli_dep, wire_dep, io_dep, tls_dep, rpc_dep]

@@ -198,7 +198,7 @@ def tarball(host):
     assert "left alone" in host.sh(INSTALL + " 2>&1 && " + APT + "purge coracle")
     assert host.main_pid() == pid
     host.sh("cd /root && tar -xf etcd-v*.tar.gz && etcd-v*/etcd doctor --preflight && "
-            "install -b etcd-v*/etcd* /usr/local/bin && systemctl restart etcd")
+            "install -b etcd-v*/etcd etcd-v*/etcdctl etcd-v*/etcdutl /usr/local/bin && systemctl restart etcd")
     data.served_by("3.7")
     host.sh("systemctl stop etcd && etcdutl export --data-dir /srv/etcd --target-version 3.4 && "
             "mv /usr/local/bin/etcd~ /usr/local/bin/etcd && systemctl start etcd")

@@ -1,0 +1,57 @@
+# shellcheck shell=sh
+# Tells our files and units from the operator's, for every way of installing. A name proves nothing:
+# many operators call their own job etcd-backup.
+
+BACKUP_UNITS="etcd-backup.timer etcd-backup.service etcd-archive.service etcd-drill.timer etcd-drill.service"
+
+# By words that each release has, because no list records what a tarball has installed.
+is_our_file() { # path
+    if head -c 4 "$1" 2>/dev/null | grep -q ELF; then
+        grep -qi coracle "$1"
+    else
+        grep -qs -e '^Description=.*(Coracle)$' -e 'etcd-backup(8)' -e "^Description=A .* of etcd's .* each night$" "$1"
+    fi
+}
+
+# Exits if one of these exists, and is not ours.
+refuse_to_replace() { # remedy, paths
+    remedy=$1
+    shift
+    for path; do
+        if [ -e "$path" ] && ! is_our_file "$path"; then
+            echo "coracle: nothing was changed, because $path is not Coracle's and would be replaced. $remedy" >&2
+            exit 1
+        fi
+    done
+}
+
+refuse_to_replace_backups() { # folders of the programs, the helpers and the units
+    refuse_to_replace "Rename it, also in the jobs that run it" "$1/etcd-backup" "$2/etcd-backup"
+    for name in $BACKUP_UNITS; do
+        refuse_to_replace "Move the job's units to /etc/systemd/system, and run 'systemctl reenable' for its timer" "$3/$name"
+    done
+}
+
+# For installations that have no preflight, and no way back.
+refuse_to_replace_etcd() { # folders of the programs and the units
+    refuse_to_replace "Move it away, or follow docs/deploying/migration.md" "$1/etcd" "$1/etcdctl" "$1/etcdutl" "$2/etcd.service"
+}
+
+# A unit of the same name in /etc hides the package's.
+is_packaged_unit() { # name
+    systemctl show -p FragmentPath "$1" | grep -Eq "=(/usr)?/lib/systemd/system/$1\$"
+}
+
+runs_our_archiver() {
+    systemctl show -p ExecStart etcd-archive.service | grep -Eq '[= ]/usr/(bin|libexec)/etcd-backup '
+}
+
+# Before a package is removed.
+end_our_backups() {
+    ! runs_our_archiver || systemctl stop etcd-archive.service || true
+    for name in etcd-backup.timer etcd-archive.service etcd-drill.timer; do
+        is_packaged_unit $name || continue
+        systemctl --no-reload disable $name || true
+        systemctl stop $name || true
+    done
+}
