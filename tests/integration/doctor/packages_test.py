@@ -78,7 +78,7 @@ def from_the_earlier_deb_and_back(network, work):
 def edited_settings_raise_no_question(network, work):
     """The settings of 0.3.0 differ from those of 0.4.0, so no file that dpkg compares can equal both."""
     upgrade = "apt-get install -y --no-install-recommends -o Dir::Etc::SourceParts=/none " + make_deb(BUILD, work, "1.0")
-    for commit, version in ("b46ba1e", "0.3"), (foreign.PREVIOUS_COMMIT, "0.9"):
+    for commit, version in ("b46ba1e", "0.3"), ("6631ab3", "0.4"), (foreign.PREVIOUS_COMMIT, "0.9"):
         host = new_host(network)
         host.sh(DPKG + make_earlier_deb(commit, foreign.program("coracle-" + commit), work, version))
         host.sh("echo ETCD_LOG_LEVEL=warn >>%s; echo BACKUP_KEEP=3 >>/etc/etcd/backup.conf" % CONF)
