@@ -15,6 +15,8 @@ enum {
     SLOW_MS_MIN = 20, /* and this much more */
     SLOW_PASSES = 4,  /* of the loop, that a probe may wait for */
     CONGESTED_BYTES = 256 << 10,
+    AWAITED_TTL_S = 600,
+    RECURRENCE_S = 86400,
 };
 
 void links_init(struct links *self, struct judge *judge, const struct campaign *campaign)
@@ -37,6 +39,18 @@ static bool is_paused(const struct links *self)
 static bool all_voters_answer(const struct judge *judge)
 {
     return judge_answering_voters(judge) == raft_conf(judge->raft)->voters.count;
+}
+
+/* This member is to lead in that term because of another's links. */
+static void expect_move(struct links *self, uint64_t term)
+{
+    self->moved_term = term;
+    self->has_recurred = judge_now_ms(self->judge) < self->recurs_until_ms;
+}
+
+int64_t links_awaited_ttl_s(const struct links *self)
+{
+    return self->has_recurred ? RECURRENCE_S : AWAITED_TTL_S;
 }
 
 /* True if the handover that made this member the leader must not be repeated yet. */
@@ -103,7 +117,7 @@ static void watch_stranded(struct links *self)
     judge_say(judge, "asks to lead: %" PRIx64 " does not hear the leader %" PRIx64, self->stranded,
               leader);
     self->stranded = RAFT_NONE;
-    self->moved_term = raft_term(judge->raft) + 1;
+    expect_move(self, raft_term(judge->raft) + 1);
     accept_slowness(self, self->moved_term);
     judge_hand_over(judge, HANDOVER_LINKS, judge->member_id);
 }
@@ -248,7 +262,7 @@ void links_heard(struct links *self, const struct raft_message *message)
         accept_slowness(self, message->term + 1);
     } else if (message->type == RAFT_MSG_TIMEOUT_NOW &&
                is_much_slower(judge_round_trip_us(judge, message->from, 0), self->quorum_us)) {
-        self->moved_term = message->term + 1;
+        expect_move(self, message->term + 1);
     } else if (message->type == RAFT_MSG_TRANSFER_LEADER &&
                message->from == raft_transferee(judge->raft)) {
         judge_note_handover(judge, HANDOVER_LINKS);
@@ -269,7 +283,10 @@ bool links_tick(struct links *self)
         self->accepted_us = self->quorum_us;
     if (all_voters_answer(judge))
         self->helped_term = self->term;
-    if (raft_role(judge->raft) == RAFT_LEADER)
+    bool leads = raft_role(judge->raft) == RAFT_LEADER;
+    if (leads && self->term == self->moved_term)
+        self->recurs_until_ms = now_ms + RECURRENCE_S * MS_PER_S;
+    if (leads)
         watch_slowness(self);
     else if (self->stranded)
         watch_stranded(self);

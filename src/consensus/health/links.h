@@ -16,15 +16,13 @@
  * Every member that takes part in such a handover pauses (health/arbiter.h). The new leader makes
  * no further one until all voters have answered it, because leadership would circle where no member
  * reaches all. It also waits until the leases that it has taken over can have ended. Each new
- * leader prolongs them, so links that fail in turn would keep a dead client's lock for ever.
+ * leader prolongs them, so links that fail in turn would keep a dead client's lock for ever. But
+ * bad links stay unmended during that wait, so long leases count only if handovers recur.
  *
  * Thread: one at a time. */
 #pragma once
 
 #include "health/campaign.h"
-
-/* The new leader ignores longer leases. One of them would turn handovers off for its whole TTL. */
-#define LINKS_LEASE_S_MAX 600
 
 struct links {
     struct judge *judge;
@@ -45,6 +43,8 @@ struct links {
     } slow;
 
     uint64_t moved_term;                 /* in which this member leads because of another's links */
+    uint64_t recurs_until_ms;            /* a day after it last led in such a term */
+    bool has_recurred;                   /* moved_term began before that time */
     uint64_t helped_term;                /* the last one in which all voters have answered it */
     uint64_t accepted_term, accepted_us; /* quorum_us when it was chosen to lead in that term */
 };
@@ -57,5 +57,7 @@ bool links_refuse(const struct links *self, const struct raft_message *message);
 void links_heard(struct links *self, const struct raft_message *message);
 /* True if all peers should be probed now. */
 bool links_tick(struct links *self);
+/* The longest TTL of an inherited lease for which this leader puts off a handover. */
+int64_t links_awaited_ttl_s(const struct links *self);
 /* What this member tells its leader: its time to a quorum, or 0 if it should not lead. */
 uint64_t links_offer_us(const struct links *self);

@@ -89,7 +89,8 @@ void leases_take_up(struct replica *self, struct lease *lease)
     lease->deadline_ms = self->leases.led_ms + (uint64_t)left_s * MS_PER_S + election_ms(self);
     if (BUG(lease_not_extended))
         lease->deadline_ms = self->now_ms + election_ms(self);
-    if (left_s <= LINKS_LEASE_S_MAX && self->judge.inherited_until_ms < lease->deadline_ms)
+    if (left_s <= links_awaited_ttl_s(&self->links) &&
+        self->judge.inherited_until_ms < lease->deadline_ms)
         self->judge.inherited_until_ms = lease->deadline_ms;
     lease->queue_at = 0;
     lease_queue_add(&self->leases.queue, lease);

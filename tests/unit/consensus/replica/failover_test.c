@@ -499,6 +499,26 @@ static void syncs_of_over_an_election_timeout_depose_a_member_only_once(void **c
     world_end(&w);
 }
 
+static void a_long_lease_is_awaited_once_handovers_recur(void **ctx)
+{
+    struct world w;
+    struct node *leader = begin(&w, 3, 1);
+    unsigned moves[3] = {0};
+    assert_int_equal(world_await(&w, node_grant(leader, 5, 3600), 500)->result.error.code, 0);
+    for (unsigned turn = 0; moves[leader - w.nodes] < 2; turn++) {
+        assert_true(turn < 20);
+        const struct node *struck = leader;
+        strike_leader(&w, CUT_LINK);
+        leader = world_leader(&w);
+        moves[leader - w.nodes] += leader != struck;
+    }
+    for (unsigned turn = 0; turn < 6; turn++) { /* longer than the third pause */
+        strike_leader(&w, CUT_LINK);
+        assert_ptr_equal(world_leader(&w), leader);
+    }
+    world_end(&w);
+}
+
 static void a_leader_with_slow_links_hands_over(void **ctx)
 {
     for (unsigned count = 3; count <= 7; count += 2) {
@@ -683,6 +703,7 @@ int main(void)
         cmocka_unit_test(leadership_does_not_circle),
         cmocka_unit_test(a_lease_ends_although_trouble_follows_the_leader),
         cmocka_unit_test(syncs_of_over_an_election_timeout_depose_a_member_only_once),
+        cmocka_unit_test(a_long_lease_is_awaited_once_handovers_recur),
         cmocka_unit_test(a_leader_with_slow_links_hands_over),
         cmocka_unit_test(a_leader_stays_unless_another_would_be_much_faster),
         cmocka_unit_test(a_deposed_leader_does_not_answer_for_its_successors_leases),
