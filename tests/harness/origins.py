@@ -157,6 +157,22 @@ def wait_whole(members):
     return wait_same(members)
 
 
+def revert_founder(cluster, binary):
+    """Grows a cluster of one, and takes its founder back to revision 4, at which it was alone. Returns the stopped
+    founder and the two others."""
+    first, = cluster.start().members
+    wait_one_history([first])
+    write(first, 3)
+    keep_copy(first)
+    first.stop()
+    _, *others = grow(cluster, binary)
+    wait_one_history(cluster.members)
+    first.kill()
+    write(wait_leader(others), 1)
+    roll_back(first)
+    return first, others
+
+
 def revert_followers(cluster, count):
     """Takes followers back by some writes, unnoticed by the leader, which is left frozen. Returns the leader, the
     stopped followers and the newest revision."""

@@ -241,7 +241,7 @@ static bool note_stranger(struct replica *self, uint64_t id)
 
 bool replica_sees_split_brain(const struct replica *self)
 {
-    return self->now_ms < self->history.split_until_ms;
+    return self->history.is_fenced || self->now_ms < self->history.split_until_ms;
 }
 
 static enum replica_verdict refuse(struct replica *self)

@@ -29,3 +29,6 @@
 
 /* For a call on a member's files that has failed so. Never NULL. */
 const char *remedy_of(err e);
+#define REMEDY_FENCED                                                                              \
+    "Replace this member with `etcdctl member replace`. If the members that contact it belong to " \
+    "its clone, stop them and restart this member instead."

@@ -41,10 +41,7 @@ static void warn_of_fence(uint64_t member_id, uint64_t caller, struct bytes urls
 {
     LOGE("this member is an older copy, and does not lead: its cluster has newer data",
          LOG_HEX("local-member-id", member_id), LOG_HEX("remote-peer-id", caller),
-         LOG_BYTES("remote-peer-urls", urls),
-         LOG_STR("way-out",
-                 "Replace this member with `etcdctl member replace`. If the peers belong to "
-                 "its clone, stop them and restart this member instead."),
+         LOG_BYTES("remote-peer-urls", urls), LOG_STR("way-out", REMEDY_FENCED),
          LOG_PROBLEM("reverted-founder"));
 }
 

@@ -28,8 +28,8 @@ static const struct row {
     unsigned trouble;  /* as which it counts */
     unsigned variants; /* further troubles */
 } rows[] = {
-    {"split-brain", CRITICAL, "history", HISTORY_REMEDY, TROUBLE_SPLIT_BRAIN,
-     TROUBLE_OTHER_CALLER | TROUBLE_FENCED},
+    {"reverted-founder", CRITICAL, "health", REMEDY_FENCED, TROUBLE_FENCED},
+    {"split-brain", CRITICAL, "history", HISTORY_REMEDY, TROUBLE_SPLIT_BRAIN, TROUBLE_OTHER_CALLER},
     {"no-leader", CRITICAL, "no-leader", "A majority of the voters must run and reach each other.",
      TROUBLE_NO_LEADER},
     {"unreachable", WARNING, "", "Start the member. If it runs, ask `etcdctl doctor`.",

@@ -22,7 +22,7 @@ from harness.cluster import Cluster
 from harness.damage import crc32c
 from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
 from harness.findings import Report
-from harness.origins import ROLLED_BACK, Stopped, restore, wait_one_history, write
+from harness.origins import ROLLED_BACK, Stopped, restore, revert_founder, wait_one_history, write
 from harness.overload import overloaded
 from harness.snapshots import Tools
 from harness.stalled import ALL_KEYS, RANGE, StalledCall
@@ -272,6 +272,15 @@ def split_brain(page):
         assert not any(p["kind"] == "unreachable" and p["name"] == good.name for p in problems_at(others[0]))
 
 
+def reverted_founder(page):
+    with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster:
+        first, _ = revert_founder(cluster, ETCD)
+        cluster.members = [first]  # it knows no others
+        first.start().wait_for_log("reverted-founder")
+        wait_for(lambda: rot.page(first, "/livez")[0] == 200, "it answers")
+        finds(page, "reverted-founder", first, first)
+
+
 def rollback(page):
     """It has the mark of a rollback, and its log takes no entries with which it could catch up."""
     cluster = Cluster(ETCD, 3)
@@ -321,7 +330,7 @@ def overload(page):
 def main():
     with {"data": contextlib.nullcontext, "browser": open_page}[sys.argv[2]]() as page:
         run_cases([absence, disks, data, split_brain, rollback, settings_and_certificates, space, memory, users, overload,
-                   slow_disk, a_pause_is_no_wrong_clock], page, only=sys.argv[3:], at_once=4)
+                   reverted_founder, slow_disk, a_pause_is_no_wrong_clock], page, only=sys.argv[3:], at_once=4)
     assert sys.argv[3:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
 
 

@@ -14,10 +14,9 @@ from harness.origins import (
     copy_live,
     grow,
     is_marked,
-    keep_copy,
     refused,
     restore,
-    roll_back,
+    revert_founder,
     shown,
     wait_one_history,
     write,
@@ -68,16 +67,7 @@ def emptied_host_has_served_clients():
 def first_host_goes_back_to_when_it_was_alone():
     """To the member, this is the same as if the others had been added to its clone while it was stopped."""
     with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
-        first, = cluster.start().members
-        wait_one_history([first])
-        write(first, 3)
-        keep_copy(first)
-        first.stop()
-        _, *others = grow(cluster, ETCD)
-        wait_one_history(cluster.members)
-        first.kill()
-        write(wait_leader(others), 1)
-        roll_back(first)
+        first, others = revert_founder(cluster, ETCD)
         first.start().wait_for_log("is an older copy", "has newer data", "restart this member")
         for member in others:
             member.kill()

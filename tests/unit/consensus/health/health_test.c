@@ -10,7 +10,7 @@
 /* Stated here again, so that a wrong row of the table fails. */
 #define NO_VOTE                                                                       \
     (TROUBLE_UNREACHABLE | TROUBLE_SILENT | TROUBLE_MAY_LEAVE | TROUBLE_SPLIT_BRAIN | \
-     TROUBLE_NO_LEADER | TROUBLE_ROLLED_BACK)
+     TROUBLE_NO_LEADER | TROUBLE_ROLLED_BACK | TROUBLE_FENCED)
 #define NO_WRITE (NO_VOTE | TROUBLE_DISK_FULL | TROUBLE_LOG_STALLED | TROUBLE_STOPPING)
 
 /* With one learner. A member's ID is its position plus one. */
