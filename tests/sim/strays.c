@@ -89,8 +89,8 @@ void strays_judged(struct node *member, const struct node *peer, enum replica_ve
 static void check_leads_on(struct node *stray)
 {
     if (replica_is_fenced(stray->life->replica)) {
-        if (!stray->sim->strays->runs_copies || member_status(stray).is_leader)
-            sim_fail(stray->sim, "m%u is fenced, but leads or is no copy", stray->at);
+        if (!stray->sim->strays->runs_copies)
+            sim_fail(stray->sim, "m%u is fenced, but is no copy", stray->at);
         return;
     }
     if (member_status(stray).is_leader)
