@@ -265,8 +265,7 @@ static void give_up_queue(struct peer_leases *self, struct list *queue)
     }
 }
 
-/* Drops the questions for a former leader, which may hang and whose answers are no longer needed.
- */
+/* Drops the questions for a former leader, which may hang and whose answers are not needed. */
 static void turn_to(struct peer_leases *self, uint64_t leader_id)
 {
     if (leader_id == self->leader_id)

@@ -94,8 +94,7 @@ size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, si
  * sum stays below twice the bound, and returns to it as the busy front's requests end. */
 size_t bounds_load(const struct bounds *self, struct shared_bound *bound, size_t *reported_bytes,
                    size_t bytes);
-/* True if the requests in excess of `requests` fill `waiting`, as far as the fronts have reported.
- */
+/* True if the requests in excess of `requests` fill `waiting`, by the fronts' reports. */
 bool bounds_are_congested(const struct bounds *self);
 
 /* A bound on a number counts this much for each item. */

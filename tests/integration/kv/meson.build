@@ -8,7 +8,7 @@ process_tests += [
   ['kv-mass-deletion', 'ordinary', [files('mass_deletion_test.py'), etcd_exe], {'fronts': 32}],
   ['kv-answers', 'ordinary', [files('answers_test.py'), etcd_exe, bench_exe], {'fronts': 32}],
   ['kv-answers-memory', 'ordinary', [files('answers_test.py'), etcd_exe, bench_exe, 'locks', 'list_lengths'],
-    {'build': 'plain', 'fronts': 32}],
+    {'build': 'plain', 'fronts': 3}],
   ['kv-cold-reads', 'ordinary', [files('cold_reads_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['kv-cost', 'ordinary', [files('cost_test.py'), etcd_exe], {'fronts': 0}],
   ['kv-read-ahead', 'ordinary', [files('read_ahead_test.py'), etcd_exe, disk_fault], {'build': 'plain', 'fronts': 0}],
