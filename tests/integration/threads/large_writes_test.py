@@ -31,8 +31,8 @@ def contained(etcd, *flags):
     return cluster, member
 
 
-def memory_stays_within_the_container(etcd, generator, connections, streams):
-    cluster, member = contained(etcd, "--client-threads=32", "--unsafe-no-fsync")
+def memory_stays_within_the_container(etcd, generator, threads, connections, streams):
+    cluster, member = contained(etcd, "--client-threads=%d" % threads, "--unsafe-no-fsync")
     with cluster:
         report = bench(generator, [member], "--connections=%d" % connections, "--streams=%d" % streams,
                        "--total=%d" % (connections * streams), "--value-bytes=%d" % VALUE_BYTES, "--key-space=50")
@@ -87,8 +87,9 @@ def main(etcd, generator, library):
         skip("no control groups, or no namespaces for this user")
     writes_before_a_stalled_disk(etcd, library)
     packed_writes_before_a_stalled_disk(etcd, library)
-    memory_stays_within_the_container(etcd, generator, 1, 250)
-    memory_stays_within_the_container(etcd, generator, 250, 1)
+    memory_stays_within_the_container(etcd, generator, 32, 1, 250)
+    # Each thread takes one write to the core. With 32, a starved store makes the core refuse some as overload.
+    memory_stays_within_the_container(etcd, generator, 3, 250, 1)
 
 
 if __name__ == "__main__":
