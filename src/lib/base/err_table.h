@@ -70,7 +70,7 @@ X(ERR_TIMEOUT_WAIT_APPLIED_INDEX, 14,
   "etcdserver: request timed out, waiting for the applied index took too long")
 X(ERR_UNHEALTHY, 14, "etcdserver: unhealthy cluster")
 X(ERR_AUTH_MEMBER_UNFIT, 9,
-  "etcdserver: a member is too old to check permissions, or has other users; upgrade or repair it")
+  "etcdserver: a member is too old to check permissions, or cannot be reached; upgrade or start it")
 X(ERR_AUTH_STATE_INCOMPLETE, 14,
   "etcdserver: this member has missed changes of users and roles, and waits for a new store")
 X(ERR_VERIFY_ONLY_KEY, 2, "auth: token signing attempted with verify-only key")
