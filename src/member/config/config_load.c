@@ -173,8 +173,24 @@ static enum config_outcome take_variable(struct config *self, const char *pair,
         !bytes_equal(name, BYTES_LIT("ETCD_VERIFY")) &&
         !bytes_equal(name, BYTES_LIT("ETCD_UNSUPPORTED_ARCH")))
         config_notice(self, "unrecognized environment variable", "environment-variable",
-                      arena_copy_str(&self->arena, bytes_str(pair)));
+                      arena_copy_str(&self->arena, name)); /* its value may be a secret */
     return CONFIG_GO;
+}
+
+/* A file that was written for Bitnami's image relies on these. They are no idle guards, because
+ * --strict-guards would then stop a member whose own script enables authentication with them. */
+static void report_root_password(struct config *self, char *const *environment)
+{
+    for (char *const *pair = environment; *pair; pair++) {
+        if (!bytes_has_prefix(bytes_str(*pair), BYTES_LIT("ETCD_ROOT_PASSWORD=")) &&
+            !bytes_has_prefix(bytes_str(*pair), BYTES_LIT("ETCD_ROOT_PASSWORD_FILE=")))
+            continue;
+        config_notice(self, "a setting has no effect", "error",
+                      arena_printf(&self->arena,
+                                   "%.*s does not turn authentication on; run `etcdctl auth "
+                                   "enable`, or use the image whose tag ends in -bitnami",
+                                   (int)strcspn(*pair, "="), *pair));
+    }
 }
 
 static void set_defaults(struct config *self)
@@ -289,6 +305,7 @@ enum config_outcome config_load(struct config *self, int argc, char *const *argv
     }
     if (outcome != CONFIG_GO)
         return outcome;
+    report_root_password(self, environment);
     if (self->strict_guards && self->idle_guards.count) {
         *ret_reason = self->idle_guards.reasons[0];
         return CONFIG_REFUSED;

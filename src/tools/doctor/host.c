@@ -192,9 +192,8 @@ static void take_notices(struct host *self)
     for (unsigned i = 0; i < self->config.notice_count; i++) {
         const struct config_notice *notice = &self->config.notices[i];
         if (notice->key && strcmp(notice->key, "environment-variable") == 0)
-            host_say(self, FINDING_WARN, "notice", /* its value may be a password */
-                     TEXT(self, "%.*s is not a known setting, and has no effect",
-                          (int)strcspn(notice->value, "="), notice->value),
+            host_say(self, FINDING_WARN, "notice",
+                     TEXT(self, "%s is not a known setting, and has no effect", notice->value),
                      NULL);
         else if (notice->key && strcmp(notice->key, "error") == 0)
             host_say(self, FINDING_WARN, "notice", notice->value, NULL);

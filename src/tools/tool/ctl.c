@@ -166,16 +166,17 @@ static void environment_take(struct ctl *self, const char *entry, uint64_t *take
     const char *name = entry + strlen(ENV_PREFIX), *equals = strchr(name, '='), *why;
     size_t len = equals ? (size_t)(equals - name) : strlen(name);
     unsigned index = flag_of_name(name, len);
+    /* Warnings leave the value out, because it may be a secret. */
+    const char *full = arena_copy_str(&self->arena, bytes_of(entry, strlen(ENV_PREFIX) + len));
     if (!ctl_flags[index].name || !equals || !equals[1]) {
         if (name_known(name, len))
             return;
         tool_log_begin(LOG_JSON);
-        LOGW("unrecognized environment variable", LOG_STR("environment-variable", entry));
+        LOGW("unrecognized environment variable", LOG_STR("environment-variable", full));
         log_done();
         return;
     }
     if (self->flags.given >> index & 1) { /* scripts for etcd 3.3 set both */
-        const char *full = arena_copy_str(&self->arena, bytes_of(entry, (size_t)(equals - entry)));
         tool_log_begin(LOG_JSON);
         LOGW("conflicting environment variable is shadowed by corresponding command-line flag",
              LOG_STR("environment-variable", full));

@@ -181,7 +181,7 @@ static void test_environment(void **state)
     assert_true(at.config.enable_v2);
     bool seen = false;
     for (unsigned i = 0; i < at.config.notice_count; i++)
-        seen |= at.config.notices[i].value && strcmp(at.config.notices[i].value, "ETCD_ODD=1") == 0;
+        seen |= at.config.notices[i].value && strcmp(at.config.notices[i].value, "ETCD_ODD") == 0;
     assert_true(seen);
     struct cluster_list list;
     const char *why = "";
