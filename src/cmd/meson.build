@@ -138,6 +138,7 @@ backup_exe = executable('etcd-backup', files(
 etcd_deps = [cli_dep, proxy_dep, server_dep, doctor_dep]
 etcd_exe = executable('etcd', files(
   'etcd/allocator.c',
+  'etcd/cmd_container_health.c',
   'etcd/cmd_doctor.c',
   'etcd/cmd_gateway.c',
   'etcd/cmd_grpc_proxy.c',

@@ -4,6 +4,7 @@
 #include "client/endpoint.h"
 #include "config/config.h"
 #include "io/lookup.h"
+#include "server/container_health.h"
 #include "server/supervisor.h"
 
 #include <signal.h>
@@ -178,9 +179,12 @@ static void on_signal(void *loop, int number)
 void proxy_process_serve(struct proxy_process *self)
 {
     struct supervisor supervisor;
+    struct container_health health;
     supervisor_init(&supervisor, io_loop_now_ms(self->loop));
     supervisor_ready(&supervisor);
+    container_health_init(&health, self->loop);
     io_loop_run(self->loop);
+    container_health_done(&health);
     supervisor_stopping(&supervisor);
     supervisor_done(&supervisor);
 }

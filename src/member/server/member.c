@@ -12,6 +12,7 @@
 #include "server/acts.h"
 #include "server/auth_settings.h"
 #include "server/constant_metrics.h"
+#include "server/container_health.h"
 #include "server/defragment.h"
 #include "server/event_log.h"
 #include "server/examination.h"
@@ -64,6 +65,7 @@ struct member_run {
     struct auth_settings auth;
     struct member_tls tls;
     struct supervisor supervisor;
+    struct container_health container_health;
     struct arena reasons; /* of refusals that come before the boot */
     const char *problem;  /* the identifier of a failed start */
     struct listeners listeners;
@@ -158,6 +160,9 @@ static void view_changed(void *ctx)
         log_largest_prefixes(self);
     replacer_view_changed(&self->replacer);
     tell_supervisor(self, view, now_ms);
+    if (self->watch.ready && view->leader_id && view->has_caught_up &&
+        !replacement_wants_vote(&self->replacer.replacement))
+        container_health_serves(&self->container_health);
     if (self->watch.ready != was_ready) {
         listeners_log_ready(&self->listeners);
         fronts_wake(&self->fronts);
@@ -360,6 +365,7 @@ static void end_in_time(struct member_run *self, int result)
 
 static void take_down(struct member_run *self)
 {
+    container_health_done(&self->container_health);
     listeners_done(&self->listeners);
     replacer_done(&self->replacer);
     examination_stop(&self->examination);
@@ -600,6 +606,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     *ret_reason = "out of descriptors or threads";
     TRY(io_loop_new(&self->loop));
     TRY(io_workers_new(RESOLVERS, &self->resolvers));
+    container_health_init(&self->container_health, self->loop);
     io_timer_init(&self->stop_timer, stop_timer_fired, self);
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);

@@ -5,6 +5,7 @@ server_src = files(
   'assembly.c',
   'auth_settings.c',
   'constant_metrics.c',
+  'container_health.c',
   'core.c',
   'corruption.c',
   'defragment.c',

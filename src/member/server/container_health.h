@@ -1,0 +1,32 @@
+/* Tells the image's health check, `etcd container-health`, whether this process has started.
+ *
+ * The check knows no port, certificate or password, and the container may have no writable folder.
+ * So it asks at an abstract Unix socket, which sends one byte and reads none. The socket exists
+ * only if the variable CORACLE_CONTAINER_HEALTH is set, as it is in the image.
+ *
+ * Compose starts clients once the check passes, so the check should wait for a quorum. Swarm
+ * publishes a member's name only once the check passes, so no quorum can form before. A process
+ * therefore counts as started when it first serves under a leader, or else after
+ * SUPERVISOR_PATIENCE_MS. It stays so, because Swarm kills a container that fails the check.
+ *
+ * Thread: the loop's, so that a process that hangs gives no answer. */
+#pragma once
+
+#include "io/socket.h"
+
+struct container_health {
+    struct io_loop *loop;
+    struct io_listener *listener; /* NULL: no check can ask */
+    struct io_timer first_pass, patience;
+    bool has_started;
+};
+
+void container_health_init(struct container_health *self, struct io_loop *loop);
+/* Also accepts a zeroed struct. */
+void container_health_done(struct container_health *self);
+/* A client's request would now succeed. */
+void container_health_serves(struct container_health *self);
+
+/* Asks the member or proxy of the caller's container. Blocks for half a minute at most.
+ * Fails: ERR_NOT_FOUND there is none; ERR_AGAIN it has not started; ERR_TIMEOUT it is silent. */
+MUST err container_health_ask(void);
