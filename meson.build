@@ -9,8 +9,13 @@ cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments(
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wvla', '-Wmissing-prototypes',
   '-Wswitch-enum', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
-  '-fno-omit-frame-pointer', '-fno-strict-aliasing', '-fno-semantic-interposition', '-fno-plt'),
+  '-fno-omit-frame-pointer', '-fno-strict-aliasing', '-fno-semantic-interposition'),
   language: 'c')
+# On arm64 this flag gives each function an entry in the global offset table, and Debian's static C
+# library can reach only the first 4,096 entries.
+if not (get_option('static') and host_machine.cpu_family() == 'aarch64')
+  add_project_arguments(cc.get_supported_arguments('-fno-plt'), language: 'c')
+endif
 add_project_arguments('-D_GNU_SOURCE', language: 'c')
 if get_option('bugs')
   add_project_arguments('-DCORACLE_BUGS', language: 'c')
@@ -69,6 +74,8 @@ if static
   # PROGRAM.map tells scripts/packages/licenses.sh which libraries went into the program.
   add_project_link_arguments('-static-pie', '-Wl,-Map=%.map', language: 'c')
 endif
+# For the scripts that build static libraries.
+target_env = {'CORACLE_ARCH': meson.is_cross_build() and host_machine.cpu_family() == 'aarch64' ? 'arm64' : ''}
 uv_dep = dependency(static ? 'libuv-static' : 'libuv')
 nghttp2_dep = dependency('libnghttp2', static: static)
 protobufc_dep = dependency('libprotobuf-c', static: static)

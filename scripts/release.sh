@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes all that a release holds, from a commit: the source, the Debian packages (on x86-64 also for
-# arm64), the tarball, the RPM, the images, the Helm chart, the Ansible collection, their bill of
+# Makes all that a release holds, from a commit: the source, the Debian packages and the images (on
+# x86-64 also for arm64), the tarball, the RPM, the Helm chart, the Ansible collection, their bill of
 # materials, and the checksums in SHA256SUMS.
 #   scripts/release.sh [DEST]     DEST: dist/VERSION. It must not exist, and appears only when whole.
 # CORACLE_SIGNING_KEY names a secret key of gpg, which then signs the checksums.
@@ -34,8 +34,9 @@ scripts/package-deb.sh --static "$made" >&2
 if [ "$arch" = amd64 ]; then
     CORACLE_ARCH=arm64 scripts/package-deb.sh "$made" >&2
     CORACLE_ARCH=arm64 scripts/package-library.sh "$made" >&2
+    CORACLE_ARCH=arm64 scripts/package-image.sh "$made" >&2
 fi
-rm -rf "$made/image" "$made/image-shell" # what the images were built from
+rm -rf "$made/image" "$made/image-shell" "$made/image-bitnami" # what the images were built from
 
 [ "$(scripts/version.sh)" = "$version" ] || fail "the checkout changed during the build"
 scripts/packages/sbom.py "$version" "$made"/* >"$work/sbom"

@@ -4,6 +4,5 @@ set -eu
 cd "$(dirname "$0")/../.."
 . scripts/packages/common.sh
 build_release
-[ -z "$cross" ] || exit 0
-build_static
+build_for_images
 [ "$arch" != amd64 ] || CORACLE_ARCH=arm64 scripts/packages/build-programs.sh

@@ -20,7 +20,7 @@ if [ "${CORACLE_ARCH:-$arch}" != "$arch" ]; then
     sysroot=$(scripts/packages/sysroot-arm64.sh)
 fi
 
-# These three set $build.
+# These four set $build.
 build_in() { # folder, options for meson
     build=$1
     mkdir -p "$build"
@@ -43,12 +43,22 @@ build_release() {
 }
 
 build_static() {
-    [ -z "$cross" ] || fail "static programs cannot be cross-built"
+    [ -z "$cross" ] || fail "of the packages with static programs, only the images can be cross-built"
+    build_for_images
+}
+
+build_for_images() {
     scripts/deps.sh --static
+    set -- build-static
+    if [ -n "$cross" ]; then
+        scripts/deps.sh --arm64
+        scripts/packages/sysroot-arm64.sh --update >/dev/null
+        set -- build-static-arm64 --cross-file "$sysroot/cross.ini"
+    fi
     # A package must get the newest OpenSSL and libcurl, and Meson looks for them only when it configures.
     scripts/packages/openssl.sh --update >/dev/null
-    [ ! -f build-static/build.ninja ] || flock -o build-static ninja -C build-static reconfigure
-    build_in build-static -Dstatic=true
+    [ ! -f "$1/build.ninja" ] || flock -o "$1" ninja -C "$1" reconfigure
+    build_in "$@" -Dstatic=true
 }
 
 # Prints the Debian packages whose libraries the files need. The paths must be absolute.

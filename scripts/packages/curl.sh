@@ -10,13 +10,11 @@ if [ ! -d "$prefix" ]; then
     fetch_lists
     quietly apt source curl
     # The authorities that the program trusts are chosen when it runs (src/tools/objects/transport.c).
-    quietly cmake -S curl-*/ -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_POSITION_INDEPENDENT_CODE=ON \
-        -DCMAKE_C_FLAGS="$(compiler_flags)" ${openssl:+"-DOPENSSL_ROOT_DIR=$openssl"} \
+    cmake_build -S curl-*/ ${openssl:+"-DOPENSSL_ROOT_DIR=$openssl"} \
         -DBUILD_SHARED_LIBS=OFF -DBUILD_CURL_EXE=OFF -DBUILD_TESTING=OFF -DENABLE_MANUAL=OFF -DHTTP_ONLY=ON \
         -DCURL_USE_OPENSSL=ON -DCURL_CA_BUNDLE=none -DCURL_CA_PATH=none -DCURL_ZLIB=OFF -DCURL_BROTLI=OFF \
         -DCURL_ZSTD=OFF -DCURL_USE_LIBSSH2=OFF -DCURL_USE_LIBPSL=OFF -DUSE_LIBIDN2=OFF -DUSE_NGHTTP2=OFF \
         -DCURL_DISABLE_COOKIES=ON -DCURL_DISABLE_NETRC=ON -DCURL_DISABLE_NTLM=ON -DCURL_DISABLE_DOH=ON
-    quietly ninja -C build
     install -D -m 644 -t root/lib build/lib/libcurl.a
     install -D -m 644 -t root/include/curl curl-*/include/curl/*.h
     keep curl-*/ "$prefix"

@@ -38,6 +38,12 @@ for file in $(linked) "$@"; do
         add $(cat "$built/package") "$built/copyright"
         continue
     fi
+    sysroot=${file%/usr/lib/*}
+    if [ -f "$sysroot/owners" ]; then # by scripts/packages/sysroot-arm64.sh
+        owner=$(grep -F "${file#"$sysroot"} " "$sysroot/owners") || fail "cannot find the licence of $file"
+        add $(echo "$owner" | cut -d ' ' -f 2,3) "$sysroot/usr/share/doc/${owner##* }/copyright"
+        continue
+    fi
     owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}" 2>/dev/null) ||
         fail "cannot find the licence of $file: no Debian package holds it"
     packages="$packages ${owner%%: *}"

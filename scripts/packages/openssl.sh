@@ -17,7 +17,7 @@ build() { # version
     quietly apt source "openssl=$1"
     # As in Debian's package: the folder of openssl.cnf, the checks of RFC 3779 and the fast curves.
     options="--prefix=/usr --openssldir=/usr/lib/ssl enable-rfc3779 no-idea no-mdc2 no-rdrand"
-    arch=$(dpkg --print-architecture)
+    export CROSS_COMPILE="$cross"
     case $arch in amd64 | arm64 | ppc64el) options="$options enable-ec_nistp_64_gcc_128" ;; esac
     # A static program cannot safely load the modules of the system that it runs on.
     options="$options no-shared no-module no-dso no-engine no-legacy"

@@ -1,12 +1,14 @@
 #!/bin/sh
 # Prints the path of a folder with Debian's arm64 libraries and meson's cross.ini. If the folder lacks
 # a library, all are downloaded and unpacked. The machine's own packages are not touched.
+#
+#   --update    also if Debian has a newer version of one; static programs carry their libraries
 set -eu
 root=$(cd "$(dirname "$0")/../.." && pwd)
 sysroot=$root/.deps/arm64
 libraries=$("$root/scripts/deps.sh" --list "$(. /etc/os-release && echo "$VERSION_ID")" |
     grep -o 'lib[a-z0-9.-]*-dev')
-if [ "$(cat "$sysroot/libraries" 2>/dev/null)" != "$libraries" ]; then
+if [ "${1:-}" = --update ] || [ "$(cat "$sysroot/libraries" 2>/dev/null)" != "$libraries" ]; then
     mkdir -p "$root/.deps"
     work=$(mktemp -d "$sysroot.XXXXXX")
     trap 'rm -rf "$work"' EXIT
@@ -17,12 +19,20 @@ if [ "$(cat "$sysroot/libraries" 2>/dev/null)" != "$libraries" ]; then
     apt() {
         apt-get -qq -c "$work/apt.conf" -o APT::Architecture=arm64 -o APT::Architectures=arm64 \
             -o Dir::State="$work" -o Dir::State::status="$work/status" -o Dir::Cache="$work" \
-            -o APT::Sandbox::User=root "$@" >&2
+            -o APT::Sandbox::User=root "$@"
     }
-    apt update
-    apt install --download-only --no-install-recommends $libraries
+    apt update >&2
+    apt install --print-uris --no-install-recommends $libraries >"$work/root/downloads"
+    if [ "${1:-}" = --update ] && cmp -s "$work/root/downloads" "$sysroot/downloads"; then
+        echo "$sysroot"
+        exit
+    fi
+    apt install --download-only --no-install-recommends $libraries >&2
     for deb in "$work"/archives/*.deb; do
-        dpkg-deb -x "$deb" "$work/root"
+        # The files get today's time, so that the programs are linked again. licenses.sh reads `owners`.
+        owner=$(dpkg-deb --show --showformat '${source:Package} ${source:Version} ${Package}' "$deb")
+        dpkg-deb --fsys-tarfile "$deb" | tar -xvm -C "$work/root" >"$work/files"
+        sed -n "s|^\.\(.*\.a\)$|\1 $owner|p" "$work/files" >>"$work/root/owners"
         dpkg-deb -I "$deb" shlibs >>"$work/root/shlibs" 2>/dev/null || true
     done
     # An absolute link would lead out of the sysroot.
@@ -31,7 +41,8 @@ if [ "$(cat "$sysroot/libraries" 2>/dev/null)" != "$libraries" ]; then
     done
     cat >"$work/root/cross.ini" <<END
 [binaries]
-c = ['aarch64-linux-gnu-gcc', '--sysroot=$sysroot']
+# Without -B, gcc links its own copy of the C library, which gets no security fixes.
+c = ['aarch64-linux-gnu-gcc', '--sysroot=$sysroot', '-B$sysroot/usr/lib/aarch64-linux-gnu']
 ar = 'aarch64-linux-gnu-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'

@@ -12,9 +12,7 @@ if [ ! -d "$prefix" ]; then
     # Its own project would also demand C++, CUnit and Nettle.
     printf '%s\n' 'cmake_minimum_required(VERSION 3.10)' 'project(wslay C)' \
         "add_subdirectory($(echo wslay-*/lib) lib)" >CMakeLists.txt
-    quietly cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_POSITION_INDEPENDENT_CODE=ON \
-        -DCMAKE_C_FLAGS="$(compiler_flags)" -DWSLAY_STATIC=ON
-    quietly ninja -C build
+    cmake_build -DWSLAY_STATIC=ON
     install -D -m 644 build/lib/libwslay*.a root/lib/libwslay.a
     keep wslay-*/ "$prefix"
 fi

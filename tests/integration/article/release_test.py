@@ -44,6 +44,7 @@ def check_files(release, version):
     names |= {"coracle-%s-image-shell.tar", "coracle-%s.tgz", "coracle-static_%s_amd64.deb"}
     names |= {"%s_%%s_%s.deb" % (package, arch)
               for package in ("coracle", "libcoracle1", "libcoracle-dev") for arch in ("amd64", "arm64")}
+    names |= {"coracle-%%s-image-%s.tar" % kind for kind in ("bitnami", "arm64", "shell-arm64", "bitnami-arm64")}
     names.add("coracle-etcd-%s.tar.gz")
     image, = release.glob("*-image.tar")
     takeover, = release.glob("etcd-*.coracle.noarch.rpm")
