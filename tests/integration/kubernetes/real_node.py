@@ -85,12 +85,12 @@ def environment(folder, programs):
 def check_machine():
     need("ip", "cc", "setpriv")
     if os.geteuid() or run("unshare", "-mnpfuiC", "true", status=None).returncode:
-        skip("a Kubernetes node needs root and namespaces")
+        skip("a container runtime needs root and namespaces")
     can_delegate = Path("/sys/fs/cgroup/cgroup.controllers").exists() and Path("/run/systemd/system").exists()
     if not (can_delegate or os.access("/sys/fs/cgroup/memory", os.W_OK)) or platform.machine() != "x86_64":
-        skip("the Kubernetes node needs x86-64, and cgroup v1 or systemd")
+        skip("the container runtime needs x86-64, and cgroup v1 or systemd")
     if any(path.resolve().parts[1] in ("var", "run", "opt") for path in (ROOT, foreign.STORE)):
-        skip("the Kubernetes node hides /var, /run and /opt")
+        skip("the container runtime's host hides /var, /run and /opt")
 
 
 def enter():
