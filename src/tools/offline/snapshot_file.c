@@ -31,6 +31,17 @@ static err map_file(struct snapshot_file *self, const char *path)
     return OK;
 }
 
+/* By the magic numbers of gzip, zstd, xz, bzip2 and zip. */
+static bool is_compressed(struct bytes file)
+{
+    static const char *const magics[] = {"\x1f\x8b", "\x28\xb5\x2f\xfd", "\xfd\x37zXZ", "BZh",
+                                         "PK\3\4"};
+    for (size_t i = 0; i < sizeof(magics) / sizeof(magics[0]); i++)
+        if (bytes_has_prefix(file, bytes_str(magics[i])))
+            return true;
+    return false;
+}
+
 err snapshot_file_glance(struct snapshot_file *self, const char *path, struct arena *arena,
                          const char **ret_reason)
 {
@@ -48,7 +59,9 @@ err snapshot_file_glance(struct snapshot_file *self, const char *path, struct ar
     if (err_ok(e))
         e = bolt_file_open(&self->bolt, bytes_of(self->map, self->bytes), NULL);
     if (e.code) {
-        *ret_reason = "invalid database";
+        *ret_reason = is_compressed(bytes_of(self->map, self->map_bytes))
+                          ? "invalid database: the file is compressed; unpack it first"
+                          : "invalid database";
         snapshot_file_close(self);
         return ERR_CORRUPT;
     }

@@ -7,7 +7,9 @@ revision, equal members and leases.
 
 Beside Debian's etcd and etcdctl 3.4; with --go beside 3.7's member and etcdutl, built there.
 """
+import gzip
 import json
+import lzma
 import os
 import random
 import subprocess
@@ -272,6 +274,9 @@ def check_errors(ours, directory):
     refused("Error: snapshot missing hash but --skip-hash-check=false", 1, bare, "--data-dir", target)
     refused("Error: expected sha256 [", 1, bad, "--data-dir", target)
     refused("Error: invalid database", 1, torn, "--data-dir", target)
+    for packer in gzip, lzma:
+        open(bad, "wb").write(packer.compress(data))
+        refused("Error: invalid database: the file is compressed", 1, bad, "--data-dir", target)
     refused("Error: --initial-cluster has b=http://127.0.0.1:2381 but missing from", 1, saved, "--data-dir", target,
             "--name=b", "--initial-cluster=a=http://127.0.0.1:2380,b=http://127.0.0.1:2381")
     assert os.listdir(target) == [], "a refusal makes nothing"
