@@ -50,6 +50,8 @@ def read_replica(site):
 
 
 def remove(site):
+    site.hosts["etcd5"].write("/etc/systemd/system/etcd-archive.service", "[Service]\nExecStart=/bin/sleep infinity\n")
+    site.hosts["etcd5"].sh("systemctl daemon-reload && systemctl start etcd-archive")  # the operator's own job
     key = site.hosts["etcd5"].read("/etc/etcd/tls/backup.pem")
     with site.writer():
         with site.down("etcd2"):
@@ -63,6 +65,7 @@ def remove(site):
     assert len(site.members()) == 4 and learners(site) == ["etcd4"]
     assert not site.admitting(key) and "etcd5" not in site.ctl("user list")
     site.hosts["etcd5"].sh("! systemctl is-enabled etcd && ls /var/lib/etcd/old-*/member/wal")
+    site.hosts["etcd5"].sh("systemctl is-active etcd-archive && ! systemctl is-active etcd-backup.timer etcd-backup-metrics.socket")
     site.hosts["etcd5"].sh("! grep -r -e 'PRIVATE KEY' -e %s /etc/etcd" % SECRET)
 
 

@@ -76,7 +76,9 @@ def deb(network, work):
 def rpm(network, work):
     host = new_host(network)
     centos.make_like_centos_7(host)
+    host.write("/usr/bin/etcdctl", SCRIPT)  # as if installed by hand
     check_package(host, *("rpm -U " + make_rpm(BUILD, work, version) for version in ("1.0", "1.1")), "rpm -e coracle")
+    assert host.read("/usr/bin/etcdctl") == SCRIPT
 
 
 def tarball(network, work):

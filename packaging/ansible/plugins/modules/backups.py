@@ -66,7 +66,7 @@ def nightly_metrics() -> Path:
 
 
 def switch(host: Host, unit: str, on: bool) -> None:
-    if host.is_enabled(unit) != on or host.is_active(unit) != on:
+    if (host.is_enabled(unit) != on or host.is_active(unit) != on) and (on or host.is_our_backup_unit(unit)):
         host.change("systemctl", "enable" if on else "disable", "--now", unit)
 
 
@@ -165,9 +165,7 @@ def main(host: Host) -> Result:
     report: List[str] = []
     if not proof or (proof == "changes" and not is_new):
         return {"report": report, "has_saved": False}
-    # A host that has come from etcd may have a unit of that name with the operator's own script.
-    is_ours = "etcd-backup(8)" in host.unit_property("etcd-backup.service", "Documentation")
-    saves = is_new or (is_ours and host.is_enabled("etcd-backup.timer"))
+    saves = is_new or (host.is_our_backup_unit("etcd-backup.service") and host.is_enabled("etcd-backup.timer"))
     # Each snapshot stays for a day, so a playbook that runs every few minutes must not make one each time.
     current = current_snapshot(host, program) if saves and proof == "current" and not is_new else ""
     if current:

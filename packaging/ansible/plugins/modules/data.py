@@ -98,7 +98,7 @@ def empty(host: Host, data_dir: Path) -> None:
 
 
 def retire(host: Host, data_dir: Path) -> None:
-    disable(host, *BACKUP_UNITS)
+    disable(host, *filter(host.is_our_backup_unit, BACKUP_UNITS))
     empty(host, data_dir)
     host.run("rm", "-f", BACKUP_SETTINGS, PROFILE, *filter(None, [host.params["key_file"]]),
              *(TLS / f"{name}.pem" for name in ("server", "peer", "backup")))
