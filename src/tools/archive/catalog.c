@@ -232,6 +232,14 @@ static err stretch_list_with_lead(struct stretch *self, struct archive *archive)
     return stretch_list(self, archive);
 }
 
+/* 0 if it cannot be read. */
+static int64_t start_revision(const struct archive_timeline *self, struct archive *archive)
+{
+    const struct archive_name start = {self->number, ARCHIVE_START};
+    struct archive_head head;
+    return archive_get_head(archive, &start, &head).code ? 0 : MAX(head.position.revision, 0);
+}
+
 /* Fails also: ERR_AGAIN if the stretch leaves any doubt. */
 static err load_stretch(struct archive_timeline *self, struct archive *archive,
                         struct archive_horizon horizon)
@@ -245,11 +253,17 @@ static err load_stretch(struct archive_timeline *self, struct archive *archive,
             break;
         stretch.until = base->last;
     }
+    /* The first base may have come late, so only the changes before it can tell. */
+    bool may_precede_timeline = self->number > 1 && horizon.time_ms < self->bases.items[0].time_ms;
     /* Among merged names, a base that is dated up to an hour too early shows no fall. */
     if (is_by_time)
         horizon.time_ms -= MIN(horizon.time_ms, ARCHIVE_HOUR_MS);
     self->first_base = base_before(&self->bases, horizon);
     stretch.from = first_needed_revision(self);
+    if (may_precede_timeline) {
+        int64_t start = start_revision(self, archive);
+        stretch.from = MIN(stretch.from, start);
+    }
     TRY(is_by_time && self->first_base ? stretch_list_with_lead(&stretch, archive)
                                        : stretch_list(&stretch, archive));
     TRY(archive_list(archive, self->number, ARCHIVE_GAP, &self->gaps));

@@ -82,6 +82,17 @@ def pruned_meanwhile():
         assert drill_until(past, base).returncode == 0
 
 
+def before_the_first_base_of_a_timeline():
+    """That moment must not get the state of the timeline before."""
+    past = history(1, 8 * HOUR_MS, s3.Mock())
+    past.store("timelines/0002/start", 1, 1, b"")
+    for folder, after, last, hour in ("changes", 1, 2, 1), ("changes", 2, 3, 5), ("bases", 3, 3, 5):
+        name = "%019d-%019d-%013d-%016x" % (last, after, past.times[1] + hour * HOUR_MS, last + after)
+        past.store("timelines/0002/%s/%s" % (folder, name), after, last, b"")
+    assert past.answer_at(past.times[1] + HOUR_MS // 2) == 1
+    assert "may both cover" in str(past.answer_at(past.times[1] + 3 * HOUR_MS))
+
+
 def the_oldest_restore_point():
     def reach():
         oldest_ms = 1000 * follower.metric("oldest_restore_point_timestamp_seconds")
@@ -105,4 +116,5 @@ def the_oldest_restore_point():
 
 
 if __name__ == "__main__":
-    leave(run_cases([damage, a_hole, pruned_meanwhile, the_oldest_restore_point], only=CASES))
+    leave(run_cases([damage, a_hole, pruned_meanwhile, before_the_first_base_of_a_timeline, the_oldest_restore_point],
+                    only=CASES))
