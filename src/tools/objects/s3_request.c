@@ -379,8 +379,10 @@ err s3_request_run(struct s3_request *self, struct s3_client *client)
             pause_ms = PAUSE_FIRST_MS;
         }
         /* A large part may have used up all patience in its first attempt. */
-        if (attempts > 1 && clock_mono_ms() - since_ms >= client->limits->patience_ms)
+        if (attempts > 1 && clock_mono_ms() - since_ms >= client->limits->patience_ms) {
+            client->slow_ms = 0; /* an outage says nothing about the next listing */
             return result;
+        }
         pause_for(&transfer, pause_ms);
         pause_ms = 2 * pause_ms < PAUSE_MAX_MS ? 2 * pause_ms : PAUSE_MAX_MS;
     }
