@@ -51,7 +51,7 @@ cp -aT "$dest/image-shell" "$dest/image-bitnami"
 install -t "$rootfs/bin" "$bash"
 install -D -t "$rootfs/usr/local/libexec" packaging/container/bitnami/start.sh
 install -d "$rootfs/opt/bitnami/scripts/etcd" "$rootfs/opt/bitnami/etcd/bin"
-for folder in bitnami/etcd bitnami/etcd/data opt/bitnami/etcd opt/bitnami/etcd/conf opt/bitnami/etcd/certs; do
+for folder in bitnami/etcd bitnami/etcd/data opt/bitnami/etcd opt/bitnami/etcd/conf opt/bitnami/etcd/certs opt/bitnami/etcd/data; do
     install -d -m 775 "$rootfs/$folder" # user 1001 has the group root
 done
 for link in scripts/etcd/entrypoint.sh scripts/etcd/run.sh scripts/etcd/healthcheck.sh etcd/bin/etcd; do

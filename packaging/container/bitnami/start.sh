@@ -4,6 +4,7 @@
 set -euo pipefail
 bin=/usr/local/bin
 data=/bitnami/etcd/data
+early_data=/opt/bitnami/etcd/data # the default of their early releases
 settings=/opt/bitnami/etcd/conf/etcd.yaml
 
 say() { echo "coracle: $*" >&2; }
@@ -32,7 +33,7 @@ set_defaults() {
     if [[ ${ETCD_DATA_DIR:=$data} = "$data" || $ETCD_DATA_DIR -ef $data ]]; then
         ETCD_DATA_DIR=$data
     elif [[ -d $ETCD_DATA_DIR/member ]]; then
-        [[ ! -d $data/member ]] || refuse "both $ETCD_DATA_DIR and $data hold a member; remove ETCD_DATA_DIR, or move $data away"
+        [[ ! -d $data/member ]] || refuse "both $ETCD_DATA_DIR and $data hold a member; move the unused one away"
     elif [[ -d $data/member ]] || grep -qE ' /bitnami(/etcd(/data)?)? ' /proc/mounts ||
         ! mkdir -p -- "$ETCD_DATA_DIR" || [[ ! -w $ETCD_DATA_DIR ]]; then
         say "ignoring ETCD_DATA_DIR, as Bitnami's image does; the data is in $data"
@@ -74,7 +75,8 @@ enable_authentication() { # the member's flags
     (
         unset ETCD_{LISTEN_{CLIENT,CLIENT_HTTP,METRICS}_URLS,LOG_LEVEL,{CERT,KEY,TRUSTED_CA}_FILE} "${!ETCD_CLIENT_@}"
         # Scripts wait for the line "ready to serve client requests", which has the level info.
-        exec $bin/etcd "$@" --listen-client-urls="unix://$private/socket" --listen-client-http-urls= \
+        ETCD_ADVERTISE_CLIENT_URLS=${ETCD_ADVERTISE_CLIENT_URLS:-http://localhost:2379} \
+            exec $bin/etcd "$@" --listen-client-urls="unix://$private/socket" --listen-client-http-urls= \
             --listen-metrics-urls= --client-cert-auth=false --log-level=warn
     ) &
     say "the client ports stay closed until authentication is on; a first start needs a quorum for that"
@@ -92,6 +94,9 @@ enable_authentication() { # the member's flags
 
 read_files
 password=${ETCD_ROOT_PASSWORD-}
+if [[ -d $early_data/member ]] || { [[ -w $early_data ]] && grep -q " $early_data " /proc/mounts; }; then
+    export ETCD_DATA_DIR=${ETCD_DATA_DIR:-$early_data}
+fi
 case ${0##*/} in
 entrypoint.sh)
     set_defaults

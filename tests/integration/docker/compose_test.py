@@ -192,20 +192,33 @@ def bitnami_refusals():
     assert "etcd Version" in docker("run", "--rm", "--network=none", password, BITNAMI, "etcd", "--version").stdout
 
 
-def bitnami_settings_and_data_directory():
-    def ctl(name, *words):
-        poll(lambda: "ready to serve" in docker("logs", name).stderr, lambda: docker("logs", name))
-        return docker("exec", name, "etcdctl", *words).stdout
+def ctl_in(name, *words):
+    poll(lambda: "ready to serve" in docker("logs", name).stderr, lambda: docker("logs", name))
+    return docker("exec", name, "etcdctl", *words).stdout
 
+
+def bitnami_early_volume():
+    """Their early images kept the data below /opt, also for a file with its own entry point."""
+    options = ["--network=none", "--volume=early:/opt/bitnami/etcd/data"]
+    with container(*options, NO_PASSWORD, BITNAMI) as name:
+        ctl_in(name, "put", "key", "value")
+    with container(*options, "--env=ETCD_DATA_DIR=/opt/bitnami/etcd/data/", NO_PASSWORD, BITNAMI) as name:
+        assert ctl_in(name, "get", "key") == "key\nvalue\n"
+    for option in ("--volume=/bitnami/etcd", "--entrypoint=etcd"):
+        with container(*options, option, "--env=ETCD_ROOT_PASSWORD=hidden", BITNAMI) as name:
+            assert ctl_in(name, "--user=root:hidden", "get", "key") == "key\nvalue\n"
+
+
+def bitnami_settings_and_data_directory():
     options = [NO_PASSWORD, "--network=none", "--user=0", "--volume=elsewhere:/data"]
     with container(*options, f"--volume={Path.cwd()}/etcd.yml:/opt/bitnami/etcd/conf/etcd.yaml", BITNAMI) as name:
-        ctl(name, "--endpoints=localhost:4001", "put", "key", "value")
+        ctl_in(name, "--endpoints=localhost:4001", "put", "key", "value")
     with container(*options, "--env=ETCD_DATA_DIR=/data", BITNAMI) as name:
-        assert ctl(name, "get", "key") == "key\nvalue\n"
+        assert ctl_in(name, "get", "key") == "key\nvalue\n"
     for option, used in (("--volume=/bitnami/etcd", "/bitnami/etcd/data"), ("--user=1001", "/bitnami/etcd/data"),
                          ("--user=0", "/data/new")):
         with container(*options, option, "--env=ETCD_DATA_DIR=/data/new", BITNAMI) as name:
-            ctl(name, "get", "key")
+            ctl_in(name, "get", "key")
             docker("exec", name, "ls", used + "/member")
             assert ("ignoring ETCD_DATA_DIR" in docker("logs", name).stderr) == (used != "/data/new")
 
@@ -218,6 +231,6 @@ if __name__ == "__main__":
     run("chmod", "-R", "a+rX", "tls", "password")
     run_cases([swarm, tls_and_users, settings_file_and_proxies, old_working_directory, first_request, own_file, hung_member,
                bitnami_volume, bitnami_tls_and_password, bitnami_refusals, bitnami_settings_and_data_directory,
-               bitnami_first_start], only=chosen, at_once=3)
+               bitnami_early_volume, bitnami_first_start], only=chosen, at_once=3)
     if not chosen:
         ledger.check_all_ran()
