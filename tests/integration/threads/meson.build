@@ -12,7 +12,7 @@ process_tests += [
   ['threads-sharing', 'ordinary', sharing_limits, {'fronts': 32}],
   ['threads-sharing-races', 'release', sharing_limits, {'build': 'threads', 'fronts': 32}],
   ['threads-sharing-memory', 'ordinary', sharing + ['an_idle_member_gives_its_spares_back'], {'build': 'plain', 'fronts': 32}],
-  ['threads-queues', 'ordinary', [files('queues_test.py'), etcd_exe], {'build': 'plain', 'fronts': 32}],
+  ['threads-queues', 'ordinary', [files('queues_test.py'), etcd_exe, disk_fault], {'build': 'plain', 'fronts': 32}],
   ['threads-views', 'ordinary', [files('views_test.py'), etcd_exe], pausing_at_views + {'fronts': 3}],
   ['threads-turns', 'ordinary', [files('turns_test.py'), etcd_exe, lock_turns, '2000'], pausing_at_views + {'fronts': 3}],
   ['threads-soak', 'ordinary', [files('soak_test.py'), etcd_exe, '--rounds', '5'], {'build': 'threads'}],
