@@ -71,9 +71,8 @@ class Host:
 
     def is_our_backup_unit(self, unit: str) -> bool:
         """By the words of packaging/ownership.sh, because the operator's own jobs may have the same names."""
-        text = self.attempt("systemctl", "cat", unit)[1]
-        return bool(re.search(r"(?m)etcd-backup\(8\)|^Description=(A .* of etcd's .* each night|Metrics of etcd's backups)$",
-                              text))
+        words = r"(?m)etcd-backup\(8\)|^Description=(A .* of etcd's .* each night|Metrics of etcd's backups)$"
+        return bool(re.search(words, self.attempt("systemctl", "cat", unit)[1]))
 
     def is_active(self, unit: str) -> bool:
         return self.succeeds("systemctl", "is-active", unit)
