@@ -1,12 +1,11 @@
 #include "server/container_health.h"
 
-#include "server/supervisor.h"
-
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define ANSWER_TIMEOUT_MS 30000 /* below the timeout of the image's HEALTHCHECK */
@@ -41,12 +40,13 @@ static void end_patience(void *ctx)
 static void begin_patience(void *ctx)
 {
     struct container_health *self = ctx;
-    io_loop_timer_after(self->loop, &self->patience, SUPERVISOR_PATIENCE_MS);
+    io_loop_timer_after(self->loop, &self->patience, self->patience_ms);
 }
 
-void container_health_init(struct container_health *self, struct io_loop *loop)
+void container_health_init(struct container_health *self, struct io_loop *loop,
+                           uint64_t patience_ms)
 {
-    *self = (struct container_health){.loop = loop};
+    *self = (struct container_health){.loop = loop, .patience_ms = patience_ms};
     struct io_listener_config config = {.accepted = answer, .ctx = self};
     /* A failure is no reason not to start: the container may have another member already. */
     if (!getenv("CORACLE_CONTAINER_HEALTH") || find_address(&config.address).code ||

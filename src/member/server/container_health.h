@@ -7,21 +7,28 @@
  * Compose starts clients once the check passes, so the check should wait for a quorum. Swarm
  * publishes a member's name only once the check passes, so no quorum can form before. A process
  * therefore counts as started when it first serves under a leader, or else after
- * SUPERVISOR_PATIENCE_MS. It stays so, because Swarm kills a container that fails the check.
+ * patience_ms. It stays so, because Swarm kills a container that fails the check.
  *
  * Thread: the loop's, so that a process that hangs gives no answer. */
 #pragma once
 
 #include "io/socket.h"
 
+/* The check of 0.5.0 waited so long for a quorum, and files that were written for it rely on that.
+ */
+#define CONTAINER_HEALTH_MEMBER_PATIENCE_MS 120000
+#define CONTAINER_HEALTH_PROXY_PATIENCE_MS  20000
+
 struct container_health {
     struct io_loop *loop;
     struct io_listener *listener; /* NULL: no check can ask */
     struct io_timer first_pass, patience;
+    uint64_t patience_ms;
     bool has_started;
 };
 
-void container_health_init(struct container_health *self, struct io_loop *loop);
+void container_health_init(struct container_health *self, struct io_loop *loop,
+                           uint64_t patience_ms);
 /* Also accepts a zeroed struct. */
 void container_health_done(struct container_health *self);
 /* A client's request would now succeed. */

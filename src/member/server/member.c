@@ -606,7 +606,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     *ret_reason = "out of descriptors or threads";
     TRY(io_loop_new(&self->loop));
     TRY(io_workers_new(RESOLVERS, &self->resolvers));
-    container_health_init(&self->container_health, self->loop);
+    container_health_init(&self->container_health, self->loop, CONTAINER_HEALTH_MEMBER_PATIENCE_MS);
     io_timer_init(&self->stop_timer, stop_timer_fired, self);
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);

@@ -11,7 +11,7 @@ x-member: &member
       --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://$$ETCD_NAME:2379
 services:
   a: {<<: *member, environment: {ETCD_NAME: a, DELAY: 4}}
-  b: {<<: *member, environment: {ETCD_NAME: b, DELAY: 16}}
+  b: {<<: *member, environment: {ETCD_NAME: b, DELAY: 45}}
   client:
     image: ${IMAGE}
     depends_on: {a: {condition: service_healthy}}
