@@ -231,7 +231,7 @@ static bool release(struct replica *self, const struct held *held)
 void forwarded_release(struct replica *self)
 {
     struct forwarded *forwarded = &self->forwarded;
-    if (forwarded->has_swept && all_must_wait(self))
+    if (forwarded->has_swept && (all_must_wait(self) || raft_leader(self->raft) == RAFT_NONE))
         return;
     forwarded->has_swept = true;
     size_t kept = 0;
