@@ -38,7 +38,7 @@ def volume_snapshots(reader):
 
 def clone(reader):
     reader.follow("disaster-recovery.md", "Clone a cluster")
-    enter(reader.admin, "env -i etcdctl --endpoints 127.0.0.1:12379 --user root:first get moment --print-value-only",
+    enter(reader.admin, "env -i etcdctl --endpoints 127.0.0.1:12379 --user 'root:%s' get moment --print-value-only" % PASSWORD,
           "etcd3\n", repeat=True)
     reader.admin.sh("systemctl stop etcd-clone")
 
