@@ -103,8 +103,8 @@ static err open_file(const char *path, struct arena *arena, const char **ret_rea
     int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (fd < 0) {
         const char *why = strerror(errno);
-        *ret_reason = arena_printf(arena, "open sink \"%s\": open %s: %c%s; check --log-outputs",
-                                   path, path, tolower(why[0]), why + 1);
+        *ret_reason = arena_printf(arena, "--log-outputs: open sink \"%s\": open %s: %c%s", path,
+                                   path, tolower(why[0]), why + 1);
         return ERR_IO;
     }
     self.fds[self.fd_count++] = fd;
