@@ -21,6 +21,7 @@ from common import CHEAP_PASSWORDS, equal
 
 SECRET = b"the secret of this test"
 LEASE, LOCK_LEASE = 1, 2
+DEADLINE_EXCEEDED = 4
 REFUSALS = {"etcdserver: user name is empty": "no_user", "etcdserver: invalid auth token": "bad_token",
             "etcdserver: permission denied": "denied", "etcdserver: revision of auth store is old": "old"}
 EXPECTED = {name_of(row): row for row in facts("auth_matrix.tsv")}
@@ -110,10 +111,13 @@ class Matrix:
         self.settle()
 
     def call(self, method, caller, where):
-        """On a busy machine, etcd's gateway can leave a call unanswered. Only etcd gets a second try."""
+        """On a busy machine, etcd's gateway can leave a call unanswered, and its leader drops a change of members that
+        comes before it has applied the last one. Only etcd gets a second try."""
         arguments = method, self.requests.get(method, {}), self.tokens[caller]
         try:
-            return self.doors[where].call(*arguments)
+            answer = self.doors[where].call(*arguments)
+            if not (self.theirs and method.startswith("Member") and answer.code == DEADLINE_EXCEEDED):
+                return answer
         except TimeoutError:
             print("no answer:", method, caller, *where)
             if not self.theirs:
