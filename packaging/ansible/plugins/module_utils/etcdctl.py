@@ -34,6 +34,11 @@ def line_of(finding: Finding) -> str:
     return "{level}  {subject}  {text} {remedy}".format(**finding).strip()
 
 
+def unreachable_port(finding: Finding) -> str:
+    """NAME:PORT, or "". A host that is down fails under changing rules, as its neighbours' ARP entries expire."""
+    return finding["subject"].partition(" \u2192 ")[2] if finding["rule"] in ("no-route", "silent") else ""
+
+
 class Etcdctl:
     """Logs in as the host's backups do, unless the control node lends a login."""
 
@@ -94,6 +99,7 @@ class Etcdctl:
         """A read passes under the alarm NOSPACE, which a new setting may cure. `endpoint health` does not."""
         deadline = time.monotonic() + patience_s
         known = {finding["rule"] for finding in before if finding["level"] == "fail"}.union(RULES_OF_AGREEMENT)
+        down = {unreachable_port(finding) for finding in before if finding["level"] == "fail"} - {""}
         while True:
             try:
                 self.ask("get", "health")
@@ -101,7 +107,8 @@ class Etcdctl:
             except Failure as failure:
                 refusals = [] if is_denial(failure) else [str(failure)]
             worse = refusals + [line_of(finding) for finding in self.problems()
-                                if finding["level"] == "fail" and finding["rule"] not in known]
+                                if finding["level"] == "fail" and finding["rule"] not in known and
+                                unreachable_port(finding) not in down]
             if not worse:
                 return
             if time.monotonic() > deadline:
