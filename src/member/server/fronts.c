@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "io/resources.h"
 #include "server/event_log.h"
+#include "server/heap_policy.h"
 #include "server/trace_export.h"
 
 #include <stdlib.h>
@@ -45,6 +46,8 @@ void fronts_init(struct fronts *self, const struct config *config)
     unsigned wanted = threads_wanted(config, resources);
     CHECK(wanted <= FRONTS_MAX);
     *self = (struct fronts){.apart = wanted > 0, .count = wanted ? wanted : 1};
+    if (self->count > 1 && resources.memory_bytes / self->count < FRONT_MEMORY_BYTES / 2)
+        heap_policy_scarce();
     bounds_init(&self->bounds, self->count, resources.memory_bytes);
     mvcc_range_room_init(&self->sort_room, self->bounds.sort_bytes);
 }

@@ -12,11 +12,12 @@ struct thresholds {
 
 /* Setting a threshold ends glibc's adaptation for good. The usual ones are above most requests. */
 static const struct thresholds usual = {8 << 20, 4 << 20, 128 << 10};
+static const struct thresholds scarce = {512 << 10, 1 << 20, 128 << 10};
 static const struct thresholds frugal = {128 << 10, 256 << 10, 128 << 10};
 static const struct thresholds trimming = {128 << 10, 0, 0};
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static const struct thresholds *current = &usual;
+static const struct thresholds *current = &usual, *lasting = &usual;
 
 static void apply(const struct thresholds *thresholds)
 {
@@ -34,6 +35,12 @@ static void change_to(const struct thresholds *thresholds)
     pthread_mutex_unlock(&lock);
 }
 
+void heap_policy_scarce(void)
+{
+    lasting = &scarce;
+    change_to(lasting);
+}
+
 void heap_policy_frugal(void)
 {
     change_to(&frugal);
@@ -41,7 +48,7 @@ void heap_policy_frugal(void)
 
 void heap_policy_usual(void)
 {
-    change_to(&usual);
+    change_to(lasting);
 }
 
 void heap_policy_trim_own(void)

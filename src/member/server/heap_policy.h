@@ -6,6 +6,9 @@
  * Thread: any. */
 #pragma once
 
+/* For many fronts in little memory; before they start. Each may use most of a bound in turn, and
+ * its heap would stay that large. Large blocks then bypass the heaps, at twice the CPU. */
+void heap_policy_scarce(void);
 /* From now on, freed memory goes back to the system at once. */
 void heap_policy_frugal(void);
 /* Large values may reuse memory again. Does nothing unless the policy is frugal. */
