@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Many large writes at once fit a small container, and hold up no read.
 
-    large_writes_test.py ETCD ETCD_BENCH DISK_FAULT
+    large_writes_test.py ETCD ETCD_BENCH DISK_FAULT [many]
 """
 import contextlib
 import json
@@ -82,9 +82,12 @@ def packed_writes_before_a_stalled_disk(etcd, library):
         assert {put.exception() and put.details() for put in puts} == {None, "etcdserver: too many requests"}
 
 
-def main(etcd, generator, library):
+def main(etcd, generator, library, many_threads=False):
     if not can_make_up_a_host():
         skip("no control groups, or no namespaces for this user")
+    if many_threads:
+        memory_stays_within_the_container(etcd, generator, 32, 250, 1)
+        return
     writes_before_a_stalled_disk(etcd, library)
     packed_writes_before_a_stalled_disk(etcd, library)
     memory_stays_within_the_container(etcd, generator, 32, 1, 250)

@@ -9,6 +9,8 @@ process_tests += [
   ['threads-resources', 'essential', [files('resources_test.py'), etcd_exe], {'fronts': 32}],
   ['threads-large-writes', 'ordinary', [files('large_writes_test.py'), etcd_exe, bench_exe, disk_fault],
     {'build': 'plain', 'fronts': 32}],
+  ['threads-large-writes-many', 'release', [files('large_writes_test.py'), etcd_exe, bench_exe, disk_fault, 'many'],
+    {'build': 'plain', 'fronts': 32, 'alone': true}],
   ['threads-sharing', 'ordinary', sharing_limits, {'fronts': 32}],
   ['threads-sharing-races', 'release', sharing_limits, {'build': 'threads', 'fronts': 32}],
   ['threads-sharing-memory', 'ordinary', sharing + ['an_idle_member_gives_its_spares_back'], {'build': 'plain', 'fronts': 32}],

@@ -71,7 +71,8 @@ def a_stalled_upload_holds_up_nobody():
     with cluster:
         stalled = StalledPut(member)
         with client_at_each_thread(member) as clients:
-            call_all(clients, "Put", LARGE_PUT)
+            for client in clients:  # in turn, because a queue that lasts for 5 s rightly ends the stalled upload
+                client.kv.Put(LARGE_PUT, timeout=PATIENCE_S)
         assert stalled.can_finish()
 
 
