@@ -85,13 +85,13 @@ def packed_writes_before_a_stalled_disk(etcd, library):
 def main(etcd, generator, library, many_threads=False):
     if not can_make_up_a_host():
         skip("no control groups, or no namespaces for this user")
-    if many_threads:
+    if many_threads:  # these need an idle machine, because the generator waits only 15 s for its last answers
+        memory_stays_within_the_container(etcd, generator, 32, 1, 250)
         memory_stays_within_the_container(etcd, generator, 32, 250, 1)
         return
     writes_before_a_stalled_disk(etcd, library)
     packed_writes_before_a_stalled_disk(etcd, library)
-    memory_stays_within_the_container(etcd, generator, 32, 1, 250)
-    # Each thread takes one write to the core. With 32, a starved store makes the core refuse some as overload.
+    memory_stays_within_the_container(etcd, generator, 3, 1, 250)
     memory_stays_within_the_container(etcd, generator, 3, 250, 1)
 
 
