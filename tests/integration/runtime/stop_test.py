@@ -17,10 +17,11 @@ from harness.waiting import PATIENCE_S, wait_for
 
 
 def stop_leaders(binary):
-    """A leader that stops hands over. The followers' election timeout is longer than the test waits for an heir."""
+    """A leader that stops hands over. Nothing else can bring an heir: fast failover is off, and the followers'
+    election timeout is longer than the test waits."""
     with Cluster(binary, members=3) as cluster:
         for member in cluster.members:
-            member.flags = ["--election-timeout=50000", "--initial-election-tick-advance=false"]
+            member.flags = ["--election-timeout=50000", "--initial-election-tick-advance=false", "--fast-failover=false"]
         for follower in set(cluster.members) - {wait_leader(cluster.members)}:
             follower.stop()
             follower.start().wait_healthy()
