@@ -107,12 +107,30 @@ static void an_heir_that_has_heard_no_heartbeat_takes_over(void **ctx)
     world_end(&w);
 }
 
+/* Until the next regular probe, a member of another history could win an election. */
+static void a_new_history_is_told_within_a_tick(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 1);
+    w.way_ms = WORLD_TICK_MS;
+    world_boot_all(&w);
+    const struct history *history = replica_history(w.nodes[0].replica);
+    for (unsigned ms = 0; !history->id; ms++) {
+        assert_true(ms < 10000);
+        world_step(&w);
+    }
+    world_run(&w, WORLD_TICK_MS);
+    assert_int_equal(w.nodes[0].probed_history_id, history->id);
+    world_end(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_that_reuses_an_index_confirms_no_more_reads),
         cmocka_unit_test(a_member_that_has_heard_the_other_side_serves_its_copy),
         cmocka_unit_test(an_heir_that_has_heard_no_heartbeat_takes_over),
+        cmocka_unit_test(a_new_history_is_told_within_a_tick),
         cmocka_unit_test(a_forgotten_term_commits_no_old_entry)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

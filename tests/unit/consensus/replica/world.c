@@ -554,6 +554,7 @@ static void node_probe(struct node *n)
 {
     struct world *w = n->world;
     n->probes = false;
+    n->probed_history_id = replica_history(n->replica)->id;
     for (unsigned i = 0; i < w->count; i++) {
         const struct node *o = &w->nodes[i];
         if (o == n || !o->running || o->frozen || o->cut || n->cut || w->links[n->at][i].cut ||

@@ -71,6 +71,7 @@ struct node {
     struct replica_withdrawal last_proposal;
     bool without_fast_failover, without_pre_vote; /* from its next start */
     bool probes;                                  /* at the end of this step */
+    uint64_t probed_history_id;                   /* what its last probe has carried */
     struct disk disk;
     struct disk_job *jobs;
     struct disk_job **jobs_end;

@@ -458,6 +458,50 @@ static void a_cut_install_leaves_the_old_or_the_new(void **state)
     assert_true(calls > 20);
 }
 
+static enum disk_fault kill_before_sync(void *ctx, const char *call, const char *name, bool is_sync)
+{
+    struct cut *cut = ctx;
+    if (cut->armed && is_sync) {
+        disk_free(cut->left); /* the last sync counts */
+        cut->left = disk_copy_after(cut->disk, &fine, 1, false);
+    }
+    return DISK_FINE;
+}
+
+static enum disk_fault start_after_power_cut(void *ctx, const char *call, const char *name,
+                                             bool is_sync)
+{
+    struct world *w = ctx, after;
+    const char *reason;
+    world_on(&after, disk_copy_after(w->disk, &fine, 1, false));
+    disk_set_fate(after.disk, &(struct disk_fate){DISK_FATE_NONE, .names_permille = 1000});
+    disk_end_life_here(after.disk, true);
+    if (boot_up(&after, &reason).code)
+        fail_msg("cut before %s: %s", call, reason);
+    boot_down(&after);
+    world_end(&after);
+    return DISK_FINE;
+}
+
+/* A kill leaves the record in the page cache. The power then fails at each call of the start. */
+static void a_store_is_named_only_after_its_record_is_synced(void **state)
+{
+    struct world w, killed;
+    struct cut cut = {0};
+    world_begin_with(&w, &(struct disk_hooks){.ctx = &cut, .before = kill_before_sync}, 1);
+    put_log(&w, 120, TERM, 100);
+    assert_starts(&w, 0, 0);
+    put_store(&w, INDEX, TERM, ".staged");
+    cut = (struct cut){.disk = w.disk, .armed = true};
+    put_record(&w, INDEX, true);
+    const struct disk_hooks hooks = {.ctx = &killed, .before = start_after_power_cut};
+    world_on(&killed, disk_copy_after(cut.left, &hooks, 1, false));
+    assert_starts(&killed, INDEX, INDEX);
+    world_end(&killed);
+    disk_free(cut.left);
+    world_end(&w);
+}
+
 static int group_setup(void **state)
 {
     static const char *const argv[] = {"--name=a", "--data-dir=/data",
@@ -494,6 +538,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_store_without_a_log),
         cmocka_unit_test(a_frame_beyond_the_log),
         cmocka_unit_test(leftovers_go),
+        cmocka_unit_test(a_store_is_named_only_after_its_record_is_synced),
         cmocka_unit_test(a_cut_install_leaves_the_old_or_the_new),
     };
     return cmocka_run_group_tests(tests, group_setup, group_teardown);

@@ -6,3 +6,5 @@ test('server-history-writer', executable('server_history_writer_test', 'history_
   objects: server_lib.extract_objects('history_writer.c'),
   dependencies: [server_dep.partial_dependency(compile_args: true, includes: true, sources: true),
     storage_dep, state_dep, cmocka_dep]), suite: ['unit', 'ordinary'], timeout: 120)
+test('server-snapshot-receiver', executable('server_snapshot_receiver_test', 'snapshot_receiver_test.c',
+  link_with: replica_world, dependencies: [server_dep, cmocka_dep]), suite: 'unit')

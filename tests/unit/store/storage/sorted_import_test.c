@@ -68,6 +68,16 @@ static void import_end(struct rig *rig, const struct checkpoint_source *source,
     checkpoint_writer_end(writer);
 }
 
+static bool creates_its_key(struct rig *rig, uint64_t seq)
+{
+    struct mvcc_record record;
+    struct mvcc_kv kv = {0};
+    MUST_OK(revlog_read(rig->log, seq, &record, NULL));
+    if (record.kind == MVCC_PUT && record.blob.len)
+        MUST_OK(mvcc_kv_decode(record.blob, &kv));
+    return kv.version == 1;
+}
+
 static void records_and_checkpoint_are_the_same(void **state)
 {
     struct rig rigs[2];
@@ -94,6 +104,7 @@ static void records_and_checkpoint_are_the_same(void **state)
         MUST_OK(revlog_row(rigs[0].log, seq, &a, NULL));
         MUST_OK(revlog_row(rigs[1].log, seq, &b, NULL));
         assert_true(a.prev == b.prev && a.birth == b.birth && a.crc == b.crc);
+        assert_int_equal(a.birth, creates_its_key(&rigs[0], seq));
     }
     for (int i = 0; i < 2; i++) {
         checkpoint_writer_done(&writers[i]);

@@ -146,6 +146,28 @@ static void dies_at_every_call_of_a_later_life(void **state)
     die_at_every_call(4);
 }
 
+/* The start removes several segments, and must never leave a gap among them. */
+static void dies_at_every_call_that_undoes_a_long_entry(void **state)
+{
+    struct deaths deaths = {0};
+    deaths.disk = disk_new(&(struct disk_hooks){.ctx = &deaths, .before = die_here}, 1);
+    struct fixture *fixture = fixture_with_checkpoints(deaths.disk);
+    fixture_open(fixture);
+    fixture_changes(fixture, 20);
+    fixture_flush(fixture);
+    fixture_changes(fixture, 300);
+    storage_store_spill(fixture->store, fixture->model.seq);
+    fixture_run(fixture, false);
+    assert_true(fixture_file_count(fixture, ".seg") > 3);
+    fixture_close(fixture);
+
+    deaths.dying = fixture;
+    fixture_open(fixture);
+    deaths.dying = NULL;
+    assert_int_equal(fixture_file_count(fixture, ".seg"), 1);
+    fixture_free(fixture, deaths.disk);
+}
+
 static struct fixture *fixture_filled(struct disk *disk)
 {
     struct fixture *fixture = fixture_on(disk, 128 << 10);
@@ -373,6 +395,7 @@ int main(void)
         cmocka_unit_test(a_disk_without_any_room_is_cleaned),
         cmocka_unit_test(cleaning_makes_room_for_a_write_that_waits),
         cmocka_unit_test(flipped_bits_in_files_are_seen),
+        cmocka_unit_test(dies_at_every_call_that_undoes_a_long_entry),
         cmocka_unit_test(a_lost_file_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
