@@ -1,6 +1,7 @@
 #!/bin/sh
-# The simulator must find each planted bug within ten minutes of one core. Arguments: the simulator;
-# names (all).
+# The simulator must find each planted bug within ten minutes of one core, and the seed that finds
+# it must pass without it. So this test also fails if the real code has that bug.
+# Arguments: the simulator; names (all).
 set -u
 sim=$1
 shift
@@ -42,4 +43,8 @@ if [ $? != 1 ]; then
     exit 1
 fi
 seed=$(echo "$said" | sed -n 's/^found with seed \([0-9]*\) .*/\1/p')
+if ! "$sim" --quiet $kind --from "$seed" --seeds 1; then
+    echo "$1: seed $seed FAILS WITHOUT THE BUG"
+    exit 1
+fi
 echo "$1: seed $seed, $(($(date +%s) - began)) s: $(echo "$said" | head -1)"

@@ -114,12 +114,26 @@ static void check_staged_is_durable(struct node *self)
     disk_free(copy);
 }
 
+/* A second copy would replace the recorded store. It seldom arrives just here, so one is offered.
+ */
+static void check_copy_is_refused(struct node *self)
+{
+    const struct life *life = self->life;
+    const struct raft_snapshot snapshot = {.index = wal_log_first_index(life->boot.log) - 1};
+    const struct raft_message message = {.type = RAFT_MSG_SNAP, .snapshot = &snapshot};
+    if (snapshot_receiver_begin(life->in, &message, life->boot.origin,
+                                replica_history(life->replica), NULL))
+        sim_fail(self->sim, "m%u accepts a state while it installs one", self->at);
+}
+
 /* As the server's: the next life opens what was received. */
 static void core_installed(void *ctx)
 {
     struct node *self = ctx;
-    if (self->state == MEMBER_UP && !self->sim->ended && !self->life->stopping)
+    if (self->state == MEMBER_UP && !self->sim->ended && !self->life->stopping) {
         check_staged_is_durable(self);
+        check_copy_is_refused(self);
+    }
     if (self->sim->upkeep)
         upkeep_installs(self);
     member_stop(self);

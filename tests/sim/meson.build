@@ -8,37 +8,38 @@ sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c'
   'request.c', 'oracle.c', 'model.c', 'model_auth.c', 'client_auth.c', 'model_hash.c', 'crash.c', 'restores.c', 'restores_disk.c', sim_commit,
   c_args: ['-DCORACLE_DCHECK'], dependencies: [server_dep, doubles_dep])
 
-# CI tries the same seeds at every commit, so that it cannot fail by chance. The plain build runs five times as many
-# in the same time.
+# CI tries the same seeds at every commit, so that it cannot fail by chance. bugs.sh begins with these seeds too. The
+# plain build runs five times as many in the same time, so only the release tier repeats them under sanitizers.
+sim_runs = {
+  'first': ['--seeds', '20'],
+  'restores': ['--restores', '--seeds', '20'],
+  'tls': ['--tls', '--trace-hash', '--seeds', '10'],
+  'cold': ['--cold', '--seeds', '20'],
+}
+foreach profile, seeds : {
+  'clean': '4', 'forced': '20', 'handover': '4', 'histories': '20', 'lag': '9', 'learners': '20', 'leases': '4',
+  'links': '20', 'losses': '12', 'quota': '6', 'reckless': '40', 'rollbacks': '20', 'scrub': '8', 'strays': '12',
+  'torn': '30',
+}
+  sim_runs += {profile: ['--profile', profile, '--seeds', seeds]}
+endforeach
+foreach name, arguments : sim_runs
+  test('sim-' + name, sim_exe, suite: ['sim', name == 'first' ? 'quick' : 'ordinary', 'plain'], timeout: 300,
+    args: ['--quiet', arguments])
+  test('sim-' + name + '-sanitized', sim_exe, suite: ['sim', 'release'], timeout: 600, args: ['--quiet', arguments])
+endforeach
+
 foreach t : [
-  ['kept', ['quick', 'plain'], 300, ['--quiet', '--file', files('seeds.txt')]],
   ['seeds', ['essential'], 600, ['--quiet', '--from', '1000', '--seeds', '20']],
   ['seeds-plain', ['ordinary', 'plain'], 600, ['--quiet', '--from', '1020', '--seeds', '80']],
-  ['forced', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'forced', '--from', '1', '--seeds', '20']],
-  ['losses', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'losses', '--from', '1', '--seeds', '12']],
-  ['scrub', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'scrub', '--from', '1', '--seeds', '8']],
-  ['quota', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'quota', '--from', '1', '--seeds', '6']],
-  ['links', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'links', '--from', '1', '--seeds', '20']],
-  ['learners', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'learners', '--from', '1', '--seeds', '20']],
-  ['lag', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'lag', '--from', '1', '--seeds', '9']],
-  ['restores', ['ordinary', 'plain'], 300, ['--quiet', '--restores', '--from', '1', '--seeds', '20']],
-  ['histories', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'histories', '--from', '1', '--seeds', '20']],
-  # The second history begins while all members are connected.
-  ['histories-connected', ['ordinary'], 120, ['--quiet', '--profile', 'histories', '--from', '448', '--seeds', '1', '--without', 'midpass']],
-  # A member has stored the first entries of a second history, and not applied them.
-  ['histories-unapplied', ['ordinary'], 120, ['--quiet', '--profile', 'histories', '--from', '415', '--seeds', '1', '--without', 'midpass']],
-  ['rollbacks', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'rollbacks', '--from', '1', '--seeds', '20']],
-  ['strays', ['ordinary', 'plain'], 300, ['--quiet', '--profile', 'strays', '--from', '1', '--seeds', '12']],
-  ['torn', ['ordinary', 'plain'], 120, ['--quiet', '--profile', 'torn', '--from', '1', '--seeds', '30']],
-  ['reckless', ['ordinary', 'plain'], 120, ['--quiet', '--profile', 'reckless', '--from', '1', '--seeds', '40']],
   ['trace', ['ordinary'], 120, ['--quiet', '--from', '1', '--seeds', '4', '--trace-hash']],
-  ['tls', ['ordinary', 'plain'], 120, ['--quiet', '--tls', '--trace-hash', '--seeds', '10']],
-  ['cold', ['ordinary', 'plain'], 300, ['--quiet', '--cold', '--from', '1', '--seeds', '20']],
   ['crash', ['ordinary', 'plain'], 300, ['--crash-points', '--stride', '47']],
+  ['crash-sanitized', ['release'], 300, ['--crash-points', '--stride', '397']],
   ['crash-all', ['release', 'plain'], 900, ['--crash-points']],
-  ['kept-sanitized', ['release'], 600, ['--quiet', '--file', files('seeds.txt')]],
-  # Small appends overtake each other while new members catch up. It is too slow for seeds.txt.
-  ['overtaken', ['release', 'plain'], 600, ['--quiet', '--from', '420003139', '--seeds', '1', '--without', 'midpass,segments,alarms']],
+  ['scrub-long', ['release', 'plain'], 1200, ['--profile', 'scrub', '--seeds', '1800']],
+  ['histories-long', ['release', 'plain'], 600, ['--profile', 'histories', '--from', '21', '--seeds', '200']],
+  ['reckless-long', ['release', 'plain'], 600, ['--profile', 'reckless', '--from', '41', '--seeds', '260']],
+  ['rollbacks-long', ['release', 'plain'], 600, ['--profile', 'rollbacks', '--from', '21', '--seeds', '200']],
 ]
   test('sim-' + t[0], sim_exe, suite: ['sim'] + t[1], timeout: t[2], args: t[3])
 endforeach

@@ -47,7 +47,7 @@ void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags)
         ret_flags->checkpoint_bytes % 3 == 0 && !(script && script->calm[HARDSHIP_segments]);
     unsigned older_one_in = sim->plan.profile == PROFILE_handover ? 2 : 5;
     ret_flags->is_older = ret_flags->checkpoint_bytes % older_one_in == 0;
-    ret_flags->mass_keys = ret_flags->kept_entries % 3; /* a new draw would change the kept seeds */
+    ret_flags->mass_keys = ret_flags->kept_entries % 3;
     ret_flags->fast_failover = ret_flags->snapshot_entries % 8 != 0;
     if (sim->plan.profile == PROFILE_links)
         ret_flags->pre_vote = ret_flags->fast_failover = true;

@@ -32,6 +32,10 @@ status 0 --help
 status 0 --bugs
 status 0 --quiet --from 3 --seeds 1
 status 0 --quiet --from 3 --seeds 1 --members 1
+status 0 --quiet --file /dev/stdin <<END
+without loss
+3
+END
 status 2 --profile nothing
 status 0 --quiet --from 3 --seeds 1 --profile chase
 status 0 --quiet --from 3 --seeds 1 --only crash.0,cut.1 --without loss,drift

@@ -472,7 +472,7 @@ static uint64_t pass_deadline(const struct replica *self)
 {
     uint64_t deadline = self->next_tick_ms;
     /* While one flush is under way the next waits for its end, which is an event. */
-    if (self->flush.dirty_since_ms && !self->flush.pending &&
+    if (self->flush.dirty_since_ms && (!self->flush.pending || BUG(core_spins_in_flush)) &&
         self->flush.dirty_since_ms + self->settings.flush_ms < deadline)
         deadline = self->flush.dirty_since_ms + self->settings.flush_ms;
     uint64_t sweep = applying_deadline_ms(self);

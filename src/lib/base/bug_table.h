@@ -65,6 +65,7 @@ X(snapshot_recorded_early, "the log has a record of a state that is not staged y
 X(snapshot_unstaged, "the name of a staged store is not made durable")
 X(snapshot_file_shared, "a state arrives in the file that a worker still writes another one to")
 X(snapshot_index_ahead, "the state that is sent lacks the entry that it names")
+X(snapshot_taken_twice, "a second copy of a state replaces the one that is being installed")
 X(install_loses_leases, "a received state comes without leases")
 X(install_loses_alarms, "a received state comes without alarms")
 X(install_loses_removed, "a received state does not know who was removed")
@@ -93,6 +94,7 @@ X(log_state_dropped, "a hard state that comes without entries is never written")
 X(frame_ahead_of_log, "what the log has not yet synced is applied and stored")
 X(frame_index_ahead, "a frame names an entry whose changes are not in it")
 X(frame_index_behind, "a frame holds changes of an entry behind the one that it names")
+X(core_spins_in_flush, "the core does not sleep while a flush waits for the disk")
 X(sync_claimed, "a flush counts as durable when it is written")
 X(tombstone_cleaned_early, "a deletion is cleaned away while an older checkpoint lacks it")
 X(dead_bits_not_saved, "cleaning drops what superseded a change, and nothing on the disk says so")
@@ -130,6 +132,7 @@ X(repeated_without_promise, "a write is sent again although its receiver may hav
 X(hung_member_serves, "a follower takes calls although its disk has long stopped answering")
 
 /* starts */
+X(directory_name_unsynced, "the name of a new directory is not made durable")
 X(forces_again, "a member that was started by force forces again when it installs a snapshot")
 
 /* the scrub, repairs and the quota */

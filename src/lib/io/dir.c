@@ -1,5 +1,7 @@
 #include "io/dir.h"
 
+#include "base/bug.h"
+
 #include <limits.h>
 
 err io_dir_find(const struct io_fs *fs, const char *path)
@@ -19,7 +21,7 @@ static err make_in(const struct io_fs *fs, const char *parent, const char *path)
     e = io_open(fs, IO_CWD, parent, IO_READ | IO_DIRECTORY, 0, &dir);
     if (e.code) /* the operator need not let us read the parent */
         return err_is(e, ERR_ACCESS) ? OK : e;
-    e = io_sync_dir(fs, dir);
+    e = BUG(directory_name_unsynced) ? OK : io_sync_dir(fs, dir);
     io_close(fs, dir);
     return e;
 }

@@ -376,7 +376,7 @@ void *snapshot_receiver_begin(struct snapshot_receiver *self, const struct raft_
     const struct replica_view *view = replica_view_get(self->config.replica);
     /* Refuse a second copy. It would replace the accepted store and then be dropped as redundant,
      * leaving the log to name a store that does not exist. */
-    if (self->current || self->taken)
+    if (self->current || (self->taken && !BUG(snapshot_taken_twice)))
         return NULL;
     /* Our answer to an installed snapshot may have been lost. Let raft answer again, or the leader
      * would resend the snapshot for ever. */
