@@ -21,6 +21,8 @@ subdir('fuzz')
 #   env      more variables
 #   depends  targets that it needs beyond the programs, the harness and its arguments
 build_root = meson.project_build_root()
+long_run = {'timeout': 2700}
+long_plain_run = long_run + {'build': 'plain'}
 etcd_tiers = {'3.3': 'release', '3.4': 'ordinary', '3.5': 'release', '3.6': 'release', '3.7': 'ordinary'}
 process_test_needs = [etcd_exe, etcdctl_exe, etcdutl_exe, backup_exe, bench_exe, proto_descriptor_set, disk_fault, clock_shift]
 

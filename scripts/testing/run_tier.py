@@ -43,8 +43,12 @@ RUNS = {"quick": Run({"quick"}, "--essential"),
 
 def builds_of(test: Test, options: argparse.Namespace) -> Set[str]:
     """The kinds of build in which the test runs; none if it is not chosen."""
-    if not test.tiers() & RUNS[options.run].tiers or (options.topic and test.topic() not in options.topic):
+    if options.topic and test.topic() not in options.topic:
         return set()
+    if not test.tiers() & RUNS[options.run].tiers:
+        # Some faults show only in code that is optimised as users run it.
+        repeats = options.run == "release" and test.suites & {"unit", "transcripts"}
+        return {"plain"} - test.builds() if repeats else set()
     if options.soak and not fnmatch.fnmatchcase(test.name, options.soak[0]):
         return set()
     if options.soak and "fuzz" in test.suites:

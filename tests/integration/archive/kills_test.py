@@ -1,4 +1,4 @@
-"""Kills the follower at each call on files and sockets, from its first start to its first pruning.
+"""Kills the follower before and behind each call on files and sockets, from its first start to its first pruning.
 The next follower must go on in the same timeline, and the archive must be whole.
 
     kills_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [CALL...]
@@ -6,7 +6,6 @@ The next follower must go on in the same timeline, and the archive must be whole
 import itertools
 import os
 import random
-import shutil
 import sys
 
 from harness.archives import Archive, History, check_restore
@@ -18,8 +17,6 @@ from harness.waiting import wait_for
 
 FILE_CALLS = ["openat64", "mkdirat", "pwritev64", "fsync", "pread64", "unlinkat"]
 SOCKET_CALLS = ["connect", "sendmsg", "recv"]
-# A kill behind one of these leaves the same files as one before the next call.
-ONLY_BEFORE = {"openat64", "pread64", "recv"}
 # The first two bases come at once, and the second replaces the first. A drill's process would take the kills.
 HASTY = ["--base-interval=100ms", "--keep=1ms", "--drill-interval=0"]
 
@@ -42,8 +39,6 @@ def survives(tools, program, library, cluster, history, call, how, spare):
         return not follower.alive() or bases > 1 and follower.log_lines("pruned")
     wait_for(is_over, follower.log_text)
     follower.kill()
-    # The next one would wait 15 s for the dead one's base, as unattended_test.py shows.
-    shutil.rmtree(os.path.join(archive.place, "claims"), ignore_errors=True)
 
     follower = archive.follow(cluster.endpoints())
     follower.wait_revision(history.write(3))
@@ -61,8 +56,6 @@ def main(etcd, ctl, utl, program, library, *calls):
     with Cluster(etcd) as cluster:
         common = Tools(etcd, ctl, utl), program, library, cluster, History(cluster.members, random.Random(1))
         for call, how in itertools.product(calls or FILE_CALLS + SOCKET_CALLS, (KILLS_BEFORE, KILLS_BEHIND)):
-            if how == KILLS_BEHIND and call in ONLY_BEFORE:
-                continue
             count = next(spare for spare in itertools.count() if not survives(*common, call, how, spare))
             assert count, "the follower never calls " + call
             print("killed %s %d calls of %s" % ("before" if how == KILLS_BEFORE else "behind", count, call), flush=True)

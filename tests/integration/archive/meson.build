@@ -20,10 +20,11 @@ process_tests += [
     {'build': 'plain'}],
   ['archive-releases', 'release', [files('releases_test.py'), archive_programs], {'build': 'plain'}],
   ['archive-troubles', 'release', [files('troubles_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
+  ['archive-troubles-etcd', 'release', [files('troubles_test.py'), archive_programs, disk_fault, '--etcd', '3.7',
+    '--seeds', '4'], long_plain_run],
   ['archive-history', 'essential', [files('history_test.py'), archive_programs, '--revisions=100', '--restores=2']],
-  ['archive-history-etcd', 'release', [files('history_test.py'), archive_programs, '--etcd', '3.4', '--restores=10'],
-    {'build': 'plain'}],
-  ['archive-kills', 'release', [files('kills_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
+  ['archive-history-long', 'release', [files('history_test.py'), archive_programs], long_plain_run],
+  ['archive-kills', 'release', [files('kills_test.py'), archive_programs, disk_fault], long_plain_run],
   ['archive-merge', 'ordinary', [files('merge_test.py'), archive_programs, disk_fault], {'fronts': 0}],
   ['archive-clocks', 'ordinary', [files('clocks_test.py'), archive_programs], {'fronts': 0}],
   ['archive-clocks-random', 'release', [files('clocks_test.py'), archive_programs, '40'], {'build': 'plain'}],
@@ -35,3 +36,7 @@ process_tests += [
   ['archive-keys', 'ordinary', [files('keys_test.py'), archive_programs], {'fronts': 0}],
   ['archive-bucket-seaweed', 'release', [files('bucket_test.py'), archive_programs, 'seaweed']],
 ]
+foreach version : ['3.4', '3.5', '3.6', '3.7']
+  process_tests += [['archive-history-etcd-' + version, 'release',
+    [files('history_test.py'), archive_programs, '--etcd', version, '--restores=50'], long_plain_run]]
+endforeach

@@ -12,6 +12,6 @@ process_tests += [
   ['article-tarball', 'release', [files('tarball_test.py')], {'build': 'plain'}],
   ['article-static-deb', 'release', [files('static_deb_test.py')], {'build': 'plain'}],
   ['article-release', 'release', [files('release_test.py')], {'build': 'plain', 'timeout': 900}],
-  ['article-meson-debian-12', 'release', [files('meson_test.py'), '12', '--setup=-Doptimization=0'], {'build': 'plain'}],
+  ['article-meson-debian-12', 'release', [files('meson_test.py'), '12'], {'build': 'plain'}],
   ['article-meson-debian-13', 'release', [files('meson_test.py'), '13'], {'build': 'plain'}],
 ]

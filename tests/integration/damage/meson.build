@@ -16,4 +16,6 @@ process_tests += [
   ['damage-disk-space', 'release', [files('disk_space_test.py'), etcd_exe, etcdctl_exe], {'build': 'plain'}],
   ['damage-passing', 'ordinary', [files('passing_test.py'), etcd_exe, disk_fault]],
   ['damage-flips', 'ordinary', [files('flips_test.py'), etcd_exe, '1', '24']],
+  ['damage-flips-long', 'release', [files('flips_test.py'), etcd_exe, '2', '600'], long_run + {'fronts': 3}],
+  ['damage-flips-one-thread', 'release', [files('flips_test.py'), etcd_exe, '3', '200'], long_run + {'fronts': 0}],
 ]

@@ -3,29 +3,41 @@ process_tests += [
   ['faults-chaos', 'essential', [files('chaos_test.py'), etcd_exe, '--rounds', '10', '--seed', '2']],
   ['faults-chaos-one-thread', 'ordinary', [files('chaos_test.py'), etcd_exe, '--rounds', '6'], {'fronts': 0}],
   ['faults-network', 'ordinary', [files('network_test.py'), etcd_exe, disk_fault, fault_switch, '--rounds', '10']],
+  ['faults-network-long', 'release', [files('network_test.py'), etcd_exe, disk_fault, fault_switch, '--rounds', '80',
+    '--seed', '2'], long_run],
   ['faults-guarantees', 'ordinary', [files('guarantees_test.py'), etcd_exe, disk_fault]],
   ['faults-links', 'ordinary', [files('links_test.py'), etcd_exe, fault_switch]],
   ['faults-calls', 'ordinary', [files('calls_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe, '--blows',
     '12']],
   ['faults-calls-interrupted', 'release', [files('calls_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe,
     '--only', 'start openat64 EINTR'], {'build': 'plain'}],
-  ['faults-calls-walk', 'release', [files('calls_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe,
-    '--part', '1/11'], {'build': 'plain'}],
   ['faults-kills', 'essential', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--kills', '12',
     '--pause', '0.03']],
-  ['faults-kills-large', 'release', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--kills', '12',
-    '--base-mib', '550'], {'build': 'plain'}],
+  ['faults-kills-long', 'release', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--kills', '600',
+    '--seed', '2'], long_plain_run],
+  ['faults-kills-large', 'release', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--kills', '60',
+    '--base-mib', '550'], long_plain_run],
   ['faults-fate', 'ordinary', [files('fate_test.py'), etcd_exe, etcdctl_exe]],
   ['faults-leader-kills', 'ordinary', [files('leader_kills_test.py'), etcd_exe, '--kills', '3']],
-  ['faults-leader-kills-five', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '15',
-    '--members', 'ours,ours,ours,previous,3.7']],
-  ['faults-leader-kills-3.4', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '15',
-    '--members', 'ours,3.4,3.4']],
+  ['faults-leader-kills-long', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '1000'], long_plain_run],
+  # Two halves side by side, because each of these kills waits for an election timeout.
+  ['faults-leader-kills-long-3.7-1', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '500',
+    '--members', 'ours,ours,3.7'], long_plain_run],
+  ['faults-leader-kills-long-3.7-2', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '500',
+    '--members', '3.7,ours,ours'], long_plain_run],
+  ['faults-leader-kills-five', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '100',
+    '--members', 'ours,ours,ours,previous,3.7'], long_run],
+  ['faults-leader-kills-3.4', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '100',
+    '--members', 'ours,3.4,3.4'], long_run],
   ['faults-recovery', 'ordinary', [files('recovery_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe]],
   ['faults-share', 'ordinary', [files('share_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, odd_share]],
   ['faults-disks-ext4', 'ordinary', [files('disks_test.py'), etcd_exe, '--only', 'ext4'], {'fronts': 0}],
   ['faults-disks', 'release', [files('disks_test.py'), etcd_exe]],
 ]
+foreach part : ['1', '2', '3']
+  process_tests += [['faults-calls-walk-' + part, 'release', [files('calls_test.py'), etcd_exe, disk_fault, etcdctl_exe,
+    etcdutl_exe, '--part', part + '/3'], long_run]]
+endforeach
 
 failover = [files('failover_test.py'), etcd_exe, etcdutl_exe]
 leader_links = [files('leader_links_test.py'), etcd_exe, fault_switch, bench_exe]
@@ -34,18 +46,25 @@ process_tests += [
   ['faults-leader-links', 'ordinary', [leader_links, '--only', 'one_link_is_cut']],
   ['faults-lock-after-cut', 'release', [leader_links, '--only', 'a_waiter_gets_its_lock_after_a_cut']],
   ['faults-leader-stays-loaded', 'release', [leader_links, '--only', 'full_load_on_a_starved_machine', '--seconds',
-    '60'], {'build': 'plain', 'alone': true}],
-  ['faults-leader-stays-lossy', 'release', [leader_links, '--only', 'jitter_and_loss', '--seconds', '60']],
-  ['faults-failover-of-7', 'release', [failover, '--only', 'leaders_die', '--members', '7']],
-  ['faults-leader-links-of-5', 'release', [leader_links, '--only', 'one_link_is_cut', '--only', 'the_leader_is_far',
-    '--members', '5']],
-  ['faults-leader-links-beside-etcd', 'release', [leader_links, '--only', 'one_link_is_cut', '--beside', 'etcd-3.7']],
+    '300'], {'build': 'plain', 'alone': true}],
+  ['faults-leader-stays-lossy', 'release', [leader_links, '--only', 'jitter_and_loss', '--seconds', '300']],
 ]
+foreach members : ['3', '5', '7']
+  process_tests += [
+    ['faults-failover-of-' + members, 'release', [failover, '--only', 'leaders_die', '--members', members]],
+    ['faults-leader-links-of-' + members, 'release', [leader_links, '--only', 'one_link_is_cut', '--only',
+      'the_leader_is_far', '--members', members]],
+  ]
+endforeach
+foreach other : ['etcd-3.7', 'coracle-8ee299e']
+  process_tests += [['faults-leader-links-beside-' + other, 'release', [leader_links, '--only', 'one_link_is_cut',
+    '--beside', other]]]
+endforeach
 
 power = [files('power_test.py'), etcd_exe, power_disk]
 process_tests += [['faults-power', 'ordinary', [power, 'control', 'writes', 'cleaning', 'bootstrap', 'restore', 'nightly',
   'last_removal', 'forcing', '--rounds', '2']]]
 foreach filesystem, seed : {'ext4': '10', 'ext4-writeback': '20', 'xfs': '30', 'btrfs': '40'}
   process_tests += [['faults-power-' + filesystem, 'release', [power, 'all', '--filesystem', filesystem, '--seed',
-    seed, '--rounds', '1']]]
+    seed, '--rounds', '2'], long_run]]
 endforeach

@@ -1,6 +1,8 @@
 # Clients and peers that send nonsense, or do not read.
 process_tests += [
   ['hostile-port', 'ordinary', [files('port_test.py'), etcd_exe, '--cases', '20000'], {'fronts': 2}],
+  ['hostile-port-long', 'release', [files('port_test.py'), etcd_exe, '--cases', '300000', '--seed', '2'],
+    long_run + {'fronts': 3}],
   ['hostile-port-memory', 'release', [files('port_test.py'), etcd_exe, '--seed', '3'],
     {'build': 'plain', 'fronts': 0}],
   ['hostile-unread', 'essential', [files('unread_test.py'), etcd_exe, '--any-memory'], {'fronts': 32}],

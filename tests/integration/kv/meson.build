@@ -15,6 +15,7 @@ process_tests += [
   ['kv-hung-reads', 'ordinary', [files('hung_reads_test.py'), etcd_exe, etcdctl_exe, disk_fault], {'fronts': 0}],
   ['kv-cost-evicted', 'release', [files('cost_test.py'), etcd_exe, '--evicted', disk_fault], {'fronts': 3}],
   ['kv-cost-growth', 'release', [files('cost_test.py'), etcd_exe, '--growth'], {'build': 'plain', 'fronts': 0}],
+  ['kv-cost-growth-fronts', 'release', [files('cost_test.py'), etcd_exe, '--growth'], {'build': 'plain', 'fronts': 3}],
   ['kv-memory-formula', 'release', [files('memory_formula_test.py'), etcd_exe, bench_exe, '1000000'],
     {'build': 'plain', 'fronts': 3}],
   ['kv-high-revisions', 'ordinary', [files('high_revisions_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe]],

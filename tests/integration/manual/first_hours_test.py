@@ -1,7 +1,6 @@
 """What new users do first, by the manual alone, on hosts that have nothing but a minimal Debian 12.
 
-One host builds everything from the sources. The others get only what that host made. It builds without optimisation,
-to save time; ../article/release_test.py runs the optimised packages.
+One host builds everything from the sources. The others get only what that host made.
 
     first_hours_test.py
 """
@@ -33,7 +32,7 @@ def prepare_builder(host):
     os.makedirs(host.outside(ROOT), exist_ok=True)
     subprocess.run(["sh", "-c", 'git ls-files -z | tar -c --null -T - | tar -x -C "$0"', host.outside(ROOT)],
                    cwd=ROOT, check=True)
-    enter(host, "cd '%s'; CFLAGS=-O0 DEB_BUILD_OPTIONS=noopt" % ROOT)
+    enter(host, "cd '%s'" % ROOT)
 
 
 def readme(reader):

@@ -7,5 +7,5 @@ process_tests += [
   ['manual-recovery', 'release', [files('recovery_test.py'), build_root], {'build': 'plain'}],
   ['manual-lost-site', 'release', [files('lost_site_test.py'), build_root], {'build': 'plain'}],
   ['manual-plain-cluster', 'release', [files('plain_cluster_test.py'), build_root], {'build': 'plain'}],
-  ['manual-first-hours', 'release', [files('first_hours_test.py')], {'build': 'plain', 'timeout': 900, 'fronts': 32}],
+  ['manual-first-hours', 'release', [files('first_hours_test.py')], {'build': 'plain', 'timeout': 2700, 'fronts': 32}],
 ]

@@ -17,6 +17,8 @@ process_tests += [
   ['members-names-snapshot', 'release', [files('names_test.py'), etcd_exe, 'snapshot']],
   ['members-links', 'ordinary', [files('links_test.py'), etcd_exe, '--members', '1', '--ways', '0,200', '--changes',
     '3']],
+  ['members-links-near', 'release', [files('links_test.py'), etcd_exe, '--members', '1,2,3,5,7', '--ways', '0,50',
+    '--changes', '15'], long_plain_run],
   ['members-links-far', 'release', [files('links_test.py'), etcd_exe, '--members', '2,5', '--ways', '150,300',
     '--changes', '10'], {'build': 'plain'}],
 ]

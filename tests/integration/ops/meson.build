@@ -14,7 +14,7 @@ process_tests += [
   ['ops-status-page', 'ordinary', [files('status_page_test.py'), build_root]],
   ['ops-dashboard', 'ordinary', [files('dashboard_test.py'), build_root]],
   ['ops-status-paths', 'ordinary', [files('status_paths_test.py'), build_root]],
-  ['ops-status-keys', 'release', [files('status_keys_test.py'), build_root, '1000000'], {'build': 'plain'}],
+  ['ops-status-keys', 'release', [files('status_keys_test.py'), build_root, '1000000']],
   ['ops-status-unread', 'release', [files('status_unread_test.py'), build_root], {'build': 'plain', 'fronts': 32}],
   ['ops-library', 'ordinary', [files('library_test.py'), build_root, ops_compiler], {'depends': [libcoracle]}],
   ['ops-monitoring', 'essential', [files('monitoring_test.py'), build_root]],

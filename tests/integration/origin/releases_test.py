@@ -1,7 +1,7 @@
-"""Origins never part a healthy cluster: its members move one at a time from the previous release, back, and on again,
-and receive snapshots from each side meanwhile.
+"""Origins never part a healthy cluster: its members move one at a time to this release, back, and on again, and
+receive snapshots from each side meanwhile.
 
-Arguments: etcd, etcdctl, etcdutl."""
+Arguments: etcd, etcdctl, etcdutl, and the other release unless it is the previous one."""
 import os
 import shutil
 import sys
@@ -13,7 +13,8 @@ from harness.snapshots import Tools
 from harness.verdict import leave
 
 OURS = Tools(*sys.argv[1:4])
-OLD = release_tools(foreign.PREVIOUS)
+RELEASE = sys.argv[4] if sys.argv[4:] else foreign.PREVIOUS
+OLD = release_tools(RELEASE)
 
 
 def roll(cluster, tools):
@@ -43,12 +44,13 @@ with Stopped(OLD.etcd, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"
     three.start()
     for side in (OLD, OURS):
         roll(three, side)
-    roll(three, OLD)
-    storeless = three.members[0]
-    storeless.stop()
-    shutil.rmtree(storeless.dir + "/member/store")
-    storeless.binary = OURS.etcd
-    storeless.start().wait_healthy()
-    wait_same(three.members)
+    if RELEASE != "coracle-8ee299e":  # which sends no store on request
+        roll(three, OLD)
+        storeless = three.members[0]
+        storeless.stop()
+        shutil.rmtree(storeless.dir + "/member/store")
+        storeless.binary = OURS.etcd
+        storeless.start().wait_healthy()
+        wait_same(three.members)
     assert not any(member.log_lines(MISMATCH) for member in three.members)
 leave()

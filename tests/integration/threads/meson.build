@@ -17,5 +17,12 @@ process_tests += [
   ['threads-queues', 'ordinary', [files('queues_test.py'), etcd_exe, disk_fault], {'build': 'plain', 'fronts': 32}],
   ['threads-views', 'ordinary', [files('views_test.py'), etcd_exe], pausing_at_views + {'fronts': 3}],
   ['threads-turns', 'ordinary', [files('turns_test.py'), etcd_exe, lock_turns, '2000'], pausing_at_views + {'fronts': 3}],
+  ['threads-turns-long', 'release', [files('turns_test.py'), etcd_exe, lock_turns, '1000000'],
+    long_plain_run + {'fronts': 3}],
   ['threads-soak', 'ordinary', [files('soak_test.py'), etcd_exe, '--rounds', '5'], {'build': 'threads'}],
 ]
+foreach fronts : [0, 2, 8]
+  process_tests += [['threads-soak-long-@0@-fronts'.format(fronts), 'release',
+    [files('soak_test.py'), etcd_exe, '--rounds', '45', '--seed', (fronts + 2).to_string()],
+    long_run + {'build': 'threads', 'fronts': fronts}]]
+endforeach

@@ -20,8 +20,10 @@ process_tests += [
     'events_behind_a_full_socket', 'lock_expires_behind_a_full_socket'], {'fronts': 32}],
   ['tls-newest-libraries', 'release', [files('newest_libraries_test.py')], {'build': 'plain'}],
   ['tls-guide', 'release', [files('guide_test.py'), etcd_exe]],
+  ['tls-mutations-long', 'release', [files('crowds_test.py'), etcd_exe, 'mutations'],
+    long_run + {'env': {'MUTATIONS': '100000', 'SEED': '2'}, 'fronts': 3}],
   ['tls-mutations-memory', 'release', [files('crowds_test.py'), etcd_exe, 'mutations'],
-    {'build': 'plain', 'env': {'MUTATIONS': '20000', 'SEED': '3'}, 'fronts': 3}],
+    long_plain_run + {'env': {'MUTATIONS': '100000', 'SEED': '3'}, 'fronts': 3}],
   # The main cases of other tests again, over TLS.
   ['tls-kv-history', 'ordinary', [files('over_tls.py'), etcdutl_exe, files('../kv/history_test.py'), etcd_exe,
     '--seed', '3', '--calls', '500']],
@@ -34,6 +36,8 @@ process_tests += [
   ['tls-members', 'release', [files('over_tls.py'), etcdutl_exe, files('../members/changes_test.py'), etcd_exe,
     'joins_by_snapshot', 'debians_cluster']],
   ['tls-mixed-joining', 'release', [files('over_tls.py'), etcdutl_exe, files('joining_test.py'), etcd_exe]],
-  ['tls-mixed-snapshots', 'release', [files('over_tls.py'), etcdutl_exe,
-    files('../../interop/mixed/snapshots_test.py'), etcd_exe, bench_exe, '3.7']],
 ]
+foreach version, _ : etcd_tiers
+  process_tests += [['tls-mixed-snapshots-' + version, 'release', [files('over_tls.py'), etcdutl_exe,
+    files('../../interop/mixed/snapshots_test.py'), etcd_exe, bench_exe, version]]]
+endforeach

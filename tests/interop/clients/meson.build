@@ -7,6 +7,11 @@ process_tests += [
     'hung-log-leader,restarts', '--rate', '200']],
   ['clients-sick-member-of-5', 'release', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
     disk_fault, 'all', '--members', '5']],
+  ['clients-sick-member-of-7', 'release', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
+    disk_fault, 'hung-log-leader,full-log-follower,killed-leader,restarts', '--members', '7']],
+  # At this rate, sanitized members that share the processors fall behind until calls time out.
+  ['clients-sick-member-long', 'release', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
+    disk_fault, 'all', '--calls', '100000', '--rate', '1000'], long_run + {'alone': true, 'fronts': 3}],
   ['clients-slow-reader', 'release', [files('slow_reader_test.py'), etcd_exe], {'fronts': 32}],
   ['clients-npm', 'ordinary', [files('npm_test.py'), etcd_exe]],
   ['clients-python', 'ordinary', [files('python_test.py'), etcd_exe], {'fronts': 0}],
@@ -19,6 +24,8 @@ process_tests += [
   ['clients-gauntlet-threads', 'ordinary', [files('gauntlet_test.py'), etcd_exe, '--seconds', '8',
     '--no-theirs', '--only', 'go,python'], {'build': 'threads'}],
   # This load saturates two cores. Sanitized members are several times slower, and would rightly refuse calls.
-  ['clients-gauntlet-all', 'release', [files('gauntlet_test.py'), etcd_exe, '--seconds', '60',
+  ['clients-gauntlet-all', 'release', [files('gauntlet_test.py'), etcd_exe, '--seconds', '120',
     '--standstill', '25', '--members', '3', '--seed', '2'], {'alone': true, 'build': 'plain'}],
+  ['clients-gauntlet-all-of-1', 'release', [files('gauntlet_test.py'), etcd_exe, '--seconds', '120',
+    '--standstill', '25', '--members', '1', '--seed', '2'], {'alone': true, 'build': 'plain'}],
 ]

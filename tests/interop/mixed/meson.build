@@ -3,6 +3,7 @@ process_tests += [
   ['mixed-upkeep-3.6', 'release', [files('upkeep_test.py'), etcd_exe, '3.6']],
   ['mixed-upkeep-3.7', 'ordinary', [files('upkeep_test.py'), etcd_exe, '3.7']],
   ['mixed-replace', 'release', [files('replace_test.py'), etcd_exe, 'etcd-3.7']],
+  ['mixed-replace-8ee299e', 'release', [files('replace_test.py'), etcd_exe, 'coracle-8ee299e']],
 ]
 foreach kinds, tier : {'3.3,3.3,ours': 'release', '3.4,ours,ours': 'ordinary', '3.5,ours,ours': 'release',
                        '3.6,3.7,ours': 'release', '3.7,ours,ours': 'essential'}
@@ -10,6 +11,11 @@ foreach kinds, tier : {'3.3,3.3,ours': 'release', '3.4,ours,ours': 'ordinary', '
     ['mixed-calls-' + kinds, tier, [files('calls_test.py'), etcd_exe, kinds, '--calls', '100', '--hostile',
       '20']],
   ]
+endforeach
+foreach kinds : ['3.7,ours,ours', '3.7,3.7,ours', '3.6,ours,ours', '3.6,3.6,ours', '3.6,3.7,ours', '3.5,ours,ours',
+                 '3.5,3.5,ours', '3.5,3.6,ours', '3.4,ours,ours', '3.4,3.4,ours', '3.3,3.3,ours']
+  process_tests += [['mixed-calls-long-' + kinds, 'release', [files('calls_test.py'), etcd_exe, kinds, '--calls', '500',
+    '--hostile', '500', '--rounds', '3', '--seed', '2'], long_run]]
 endforeach
 foreach version : ['3.5.9', '3.5.19', '3.5', '3.6']
   process_tests += [['mixed-hashes-' + version, 'release', [files('hashes_test.py'), etcd_exe, version]]]

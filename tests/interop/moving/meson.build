@@ -5,6 +5,7 @@ process_tests += [
   ['moving-directories', 'ordinary', [files('directories_test.py'), moving_programs], {'fronts': 0}],
   ['moving-downgrade', 'release', [files('downgrade_test.py'), moving_programs]],
   ['moving-killed-logs', 'ordinary', [files('killed_logs_test.py'), wal_tool, '60']],
+  ['moving-killed-logs-long', 'release', [files('killed_logs_test.py'), wal_tool, '1000'], long_plain_run],
   ['moving-v2-keys-3.4', 'ordinary', [files('v2_keys_test.py'), moving_programs, '3.4']],
   ['moving-v2-keys-3.5', 'release', [files('v2_keys_test.py'), moving_programs, '3.5', '--seed', '2']],
   ['moving-v2-keys-3.3', 'release', [files('v2_keys_test.py'), moving_programs, '3.3', '--seed', '3']],
@@ -17,7 +18,6 @@ process_tests += [
   ['moving-backups-3.3', 'release', [files('backups_test.py'), moving_programs, '3.3']],
   ['moving-backups-3.4', 'release', [files('backups_test.py'), moving_programs, '3.4']],
   ['moving-pasts', 'ordinary', [files('pasts_test.py'), moving_programs, '1', '12', '17']],
-  ['moving-pasts-versions', 'release', [files('pasts_test.py'), moving_programs, '2-9']],
   ['moving-takeover-3.3', 'release', [files('takeover_test.py'), moving_programs, '3.3']],
   ['moving-takeover-3.4', 'release', [files('takeover_test.py'), moving_programs, '3.4']],
   ['moving-wrong-member', 'ordinary', [files('takeover_test.py'), moving_programs, '3.4', 'one_member_is_wrong',
@@ -30,9 +30,13 @@ process_tests += [
   ['moving-debian', 'ordinary', [files('debian_test.py'), build_root, moving_scripts, 'there_and_back'], {'build': 'plain'}],
   ['moving-debian-all', 'release', [files('debian_test.py'), build_root, moving_scripts], {'build': 'plain'}],
 ]
+foreach seeds : ['1-25', '26-50', '51-75', '76-100']
+  process_tests += [['moving-pasts-' + seeds, 'release', [files('pasts_test.py'), moving_programs, seeds], long_run]]
+endforeach
 foreach version : ['3.3', '3.4', '3.5']
   process_tests += [
-    ['moving-v2-clients-' + version, 'release', [files('v2_clients_test.py'), moving_programs, version]],
+    ['moving-v2-clients-' + version, 'release', [files('v2_clients_test.py'), moving_programs, version,
+      '--seed', '2', '--requests', '2000'], long_run],
     ['moving-patroni-' + version, 'release', [files('patroni_test.py'), moving_programs, version]],
   ]
 endforeach
@@ -44,6 +48,8 @@ endforeach
 foreach version, tier : etcd_tiers + {'3.5.1': 'release', '3.5.19': 'release'}
   process_tests += [
     ['moving-matrix-' + version, tier, [files('matrix_test.py'), moving_programs, version]],
+    ['moving-matrix-long-' + version, 'release', [files('matrix_test.py'), moving_programs, version, '--all'],
+      long_plain_run],
     ['moving-live-' + version, version == '3.7' ? 'essential' : tier,
       [files('live_test.py'), moving_programs, version]],
   ]

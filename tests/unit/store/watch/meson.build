@@ -10,4 +10,7 @@ foreach name : [
     include_directories: include_directories('../mvcc'))
   test('mvcc_' + name, exe, suite: ['unit'] + {'watch_threads_test': 'threads', 'watch_memory_test': 'plain'}.get(name, []),
     timeout: 300)
+  if name == 'watch_model_test'
+    test('mvcc_watch_model_long', exe, args: ['1000', '40', '20000'], suite: ['unit', 'release'], timeout: 3600)
+  endif
 endforeach
