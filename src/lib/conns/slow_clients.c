@@ -2,6 +2,8 @@
 
 #include "conns/client_conns.h"
 
+#include <poll.h>
+
 /* Connections below it are not looked at: they have that much at hand in passing. */
 #define LARGE_BYTES ((size_t)1 << 20)
 /* How long one may stay above it, where there is no room for all. */
@@ -24,10 +26,17 @@ static bool update(struct client_conn *conn)
     return conn->slow_since_ms || !conn->writable;
 }
 
+/* The loop hears of a reset only while it waits to read or to write. It does neither behind a
+ * pipelined watch or lock, which would then outlive its client. */
+static bool is_unwatched(const struct client_conn *conn)
+{
+    return !conn->socket.want && !rpc_conn_wants_read(conn->rpc);
+}
+
 void slow_clients_note(struct client_conn *conn)
 {
     struct client_conns *set = conn->set;
-    if (!update(conn))
+    if (!update(conn) && !is_unwatched(conn))
         return;
     if (!set->slow.armed)
         io_loop_timer_after(set->config.loop, &set->slow.timer, LOOK_MS);
@@ -69,6 +78,29 @@ static bool is_too_much(struct client_conns *set, size_t own, const struct clien
     return all > (all == unsent_bytes(largest) ? UNSENT_BYTES_FULL : bounds->unsent.max_bytes);
 }
 
+static void disconnect(struct client_conn *conn)
+{
+    client_conn_has_output(conn); /* where it is freed */
+    conn->closing = true;
+}
+
+/* Returns true if unwatched connections remain. A client that has only half-closed may still read;
+ * if it has left, TCP's keepalive brings the reset. */
+static bool disconnect_reset(struct client_conns *set)
+{
+    bool remain = false;
+    LIST_FOREACH (node, &set->all) {
+        struct client_conn *conn = LIST_ENTRY(node, struct client_conn, node);
+        if (!is_unwatched(conn))
+            continue;
+        if (poll(&(struct pollfd){.fd = conn->socket.fd}, 1, 0) > 0)
+            disconnect(conn);
+        else
+            remain = true;
+    }
+    return remain;
+}
+
 static void look(void *ctx)
 {
     struct client_conns *set = ctx;
@@ -78,9 +110,9 @@ static void look(void *ctx)
         size_t own = add_up(set, &any, &largest);
         if (!is_too_much(set, own, largest))
             break;
-        client_conn_has_output(largest); /* where it is freed */
-        largest->closing = true;
+        disconnect(largest);
     }
+    any |= disconnect_reset(set);
     set->slow.armed = any;
     if (any)
         io_loop_timer_after(set->config.loop, &set->slow.timer, LOOK_MS);

@@ -1,6 +1,7 @@
 /* Bounds the output that waits for slow clients, over all connections (rpc bounds only each one).
  * Above bounds.unsent, the loops that hold more than their part disconnect clients that have been
- * slow for ten seconds, the one with the most output first.
+ * slow for ten seconds, the one with the most output first. The same look each second finds clients
+ * that have left while their socket was not polled.
  * Thread: the loop's. */
 #pragma once
 
@@ -14,5 +15,5 @@ struct slow_clients {
 
 void slow_clients_init(struct client_conns *set);
 void slow_clients_done(struct client_conns *set);
-/* After each pass of the connection's output. */
+/* After each pass of the connection's output, and when reading stops. */
 void slow_clients_note(struct client_conn *conn);

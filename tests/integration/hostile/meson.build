@@ -1,5 +1,6 @@
 # Clients and peers that send nonsense, or do not read.
 process_tests += [
+  ['hostile-leaving', 'ordinary', [files('leaving_test.py'), etcd_exe]],
   ['hostile-port', 'ordinary', [files('port_test.py'), etcd_exe, '--cases', '20000'], {'fronts': 2}],
   ['hostile-port-long', 'release', [files('port_test.py'), etcd_exe, '--cases', '300000', '--seed', '2'],
     long_run + {'fronts': 3}],
