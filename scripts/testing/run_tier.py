@@ -60,6 +60,14 @@ def builds_of(test: Test, options: argparse.Namespace) -> Set[str]:
     return test.builds() & {"asan"} if options.run == "essential" else test.builds()
 
 
+def chosen_tests(known: list[Test], options: argparse.Namespace) -> list[Test]:
+    """The parts are dealt like cards, the longest tests first, so that they take about equally long."""
+    number, count = options.part
+    tests = [test for test in known if builds_of(test, options)]
+    dealt = sorted(tests, key=lambda test: (test.is_parallel, -test.timeout_s, test.name))[number - 1::count]
+    return [test for test in tests if test in dealt]
+
+
 def folder_of(kind: str) -> Path:
     return ROOT / ("build-test" if kind == "plain" else "build-" + kind)
 
@@ -78,8 +86,9 @@ def prepare(options: argparse.Namespace, tally: Tally) -> list[Job]:
         print("no such topic:", *unknown, "\nthe topics are:", *sorted(topics), file=sys.stderr)
         sys.exit(2)
     jobs = []
-    for kind in sorted({kind for test in known for kind in builds_of(test, options)}):
-        chosen = {test.name: test for test in known if kind in builds_of(test, options)}
+    wanted = chosen_tests(known, options)
+    for kind in sorted({kind for test in wanted for kind in builds_of(test, options)}):
+        chosen = {test.name: test for test in wanted if kind in builds_of(test, options)}
         targets = {target for test in chosen.values() for target in test.targets}
         if not tally.step("build: " + kind, [BUILD_SCRIPT, kind, *sorted(targets)]):
             return []
@@ -109,6 +118,13 @@ def run_all(options: argparse.Namespace, tally: Tally) -> None:
         tally.step("lines that ran", [sys.executable, "-B", "scripts/testing/coverage.py", str(folder_of("coverage"))])
 
 
+def part(text: str) -> tuple[int, int]:
+    number, count = map(int, text.split("/"))
+    if not 1 <= number <= count:
+        raise ValueError(text)
+    return number, count
+
+
 def read_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test.sh", allow_abbrev=False,
                                      description="Without options: the essential tests of every topic.")
@@ -117,6 +133,8 @@ def read_options() -> argparse.Namespace:
         parser.add_argument("--" + run, dest="run", action="store_const", const=run, help=text)
     parser.add_argument("--topic", action="append", default=[], metavar="NAME",
                         help="only this topic of --full or --release; may be repeated")
+    parser.add_argument("--part", type=part, default=(1, 1), metavar="K/N",
+                        help="only the Kth of N parts, which together hold each test once")
     parser.add_argument("--resume", action="store_true", help="do not repeat the tests that passed in their last run")
     parser.add_argument("--strict", action="store_true", help="fail on a skip that tests/expected-skips.txt lacks")
     parser.add_argument("--fast", action="store_true", help="without sanitizers")

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """What scripts/test.sh makes of tests that pass, fail, skip, hang or are interrupted. Small programs play them."""
+import argparse
 import contextlib
 import io
 import re
@@ -12,6 +13,7 @@ from harness.verdict import run_cases
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "scripts/testing"))
 from pool import Job, Verdict, run_jobs
+from run_tier import chosen_tests
 from tally import Tally
 from tiers import Test
 
@@ -79,6 +81,15 @@ def an_interrupted_run_goes_on(folder):
     assert calls.read_text() == "fails last "
 
 
+def the_parts_hold_each_test_once(_folder):
+    known = [Test("test-%02d" % n, frozenset(["release" if n % 4 else "ordinary"]), (), {}, (), n % 3, n % 5 > 0) for n in range(30)]
+    for count in 1, 6, 40:
+        parts = [chosen_tests(known[::(-1) ** number], argparse.Namespace(run="release", topic=[], soak=None, fast=False, part=(number, count)))
+                 for number in range(1, count + 1)]
+        assert sorted(test.name for part in parts for test in part) == [test.name for test in known if "release" in test.suites]
+        assert max(map(len, parts)) - min(map(len, parts)) <= 1
+
+
 with tempfile.TemporaryDirectory() as work:
     run_cases([every_end_is_counted, an_unlisted_skip_fails_only_a_strict_run, the_cpu_time_of_children_counts,
-               an_interrupted_run_goes_on, a_failure_names_the_seed_of_its_threads], Path(work))
+               an_interrupted_run_goes_on, a_failure_names_the_seed_of_its_threads, the_parts_hold_each_test_once], Path(work))

@@ -1,0 +1,74 @@
+# One command on a machine with the tools that scripts/deps.sh does not install. The other workflows call it.
+name: Job
+
+on:
+  workflow_call:
+    inputs:
+      name: {type: string, required: true, description: Names the logs and the cache}
+      command: {type: string, required: true}
+      runner: {type: string, default: ubuntu-24.04}
+      image: {type: string, default: "debian:12"}
+      rust: {type: boolean, default: false}
+      keep: {type: string, default: "", description: A folder that each run hands to the next}
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    env:
+      # The slow gates read what has changed since this commit.
+      CORACLE_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+    runs-on: ${{ inputs.runner }}
+    container:
+      image: ${{ inputs.image }}
+      # The tests make namespaces, loop devices and control groups.
+      options: --privileged --init --cgroupns=host --sysctl net.ipv6.conf.all.disable_ipv6=0
+      volumes:
+        - /tmp # the hosts' overlays cannot keep their changes on the container's overlay
+        - /dev:/dev # shows new loop devices
+        - /lib/modules:/lib/modules:ro
+    steps:
+      - name: Install git and the tools of Java's client, and load the filesystems
+        run: |
+          apt-get update
+          apt-get upgrade -y # a static build refuses a library with a pending update
+          apt-get install -y --no-install-recommends bzip2 ca-certificates curl default-jdk-headless git kmod maven zstd
+          modprobe -a btrfs xfs
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the tests build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache-dependency-path: "**/go.sum"
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
+      - uses: dtolnay/rust-toolchain@stable
+        if: inputs.rust
+      - uses: actions/cache/restore@v4
+        id: kept
+        if: inputs.keep
+        with:
+          path: ${{ inputs.keep }}
+          key: ${{ inputs.name }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: ${{ inputs.name }}-
+      - run: ${{ inputs.command }}
+        timeout-minutes: 330
+      - uses: actions/cache/save@v4
+        if: always() && steps.kept.outcome == 'success' # also after a finding
+        with:
+          path: ${{ inputs.keep }}
+          key: ${{ steps.kept.outputs.cache-primary-key }}
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: logs-${{ inputs.name }}
+          include-hidden-files: true
+          path: |
+            build-*/test-logs
+            ${{ inputs.keep }}

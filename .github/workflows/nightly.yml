@@ -1,0 +1,59 @@
+# What takes too long for each change, or can fail without one.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  gates:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: gates
+      command: |
+        scripts/deps.sh --lint
+        CORACLE_BASE=$(git rev-list -1 --first-parent --before='1 week ago' HEAD) scripts/gates.sh --all
+
+  release:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [1, 2, 3, 4, 5, 6]
+    uses: ./.github/workflows/job.yml
+    with:
+      name: release-${{ matrix.part }}
+      rust: true
+      command: scripts/test.sh --release --strict --part ${{ matrix.part }}/${{ strategy.job-total }}
+
+  search:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: search
+      keep: .search
+      command: scripts/search.sh --minutes 180
+
+  # Fails if a library in the last static release has an update.
+  library-updates:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: library-updates
+      command: scripts/library-updates.sh
+
+  # These two are untried. They allow skips, because the list of expected ones is for Debian 12 on x86-64.
+  arm64:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: arm64
+      runner: ubuntu-24.04-arm
+      command: scripts/test.sh --full
+
+  debian-13:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: debian-13
+      image: debian:13
+      command: scripts/test.sh # the full run needs Debian 12's packages
