@@ -32,14 +32,14 @@ case $system in
     [ "$system" = "debian 13" ] || build=$(echo "$build" | grep -v llhttp)
     essential="libcmocka-dev python3 python3-etcd3 python3-grpcio python3-cryptography
         openssl nghttp2-client curl git rpm iproute2 procps"
-    full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make
+    full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core python3-yaml
         chromium chromium-driver python3-selenium etcd-client etcd-server"
-    lint="libcmocka-dev python3-pip mypy shellcheck jq"
+    lint="libcmocka-dev python3-pip mypy shellcheck jq ansible-core"
     [ "$system" = "debian 13" ] || lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"
     static="ca-certificates rpm cmake make perl"
     arm64="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
-    release="prometheus patroni postgresql python3-etcd buildah python3-yaml apt-utils gnupg zsh fish debootstrap
-        createrepo-c dnf cron ansible-core openssh-client qemu-system-x86 qemu-utils kmod cpio xz-utils"
+    release="prometheus patroni postgresql python3-etcd buildah apt-utils gnupg zsh fish debootstrap
+        createrepo-c dnf cron openssh-client qemu-system-x86 qemu-utils kmod cpio xz-utils"
     release="$release libisal-dev libjson-c-dev" # for building earlier releases
     ;;
 "fedora "*)

@@ -1,9 +1,9 @@
 #!/bin/sh
 # Runs every gate over the tree, and shows for each that it fails on a bad sample, so that none can
-# rot silently. clang-tidy reads what has changed (scripts/gates/changed.sh).
+# rot silently. clang-tidy, go vet and ansible-lint read what has changed (scripts/gates/changed.sh).
 #   --quick     the slow gates read only uncommitted files
-#   --all       clang-tidy reads all of src, and looks deeper
-# Ends with `N passed, N failed, N skipped`.
+#   --all       clang-tidy and ansible-lint read everything; clang-tidy and go vet look deeper
+# Ends with `N passed, N failed, N skipped`. A gate without its tool is skipped, but fails if CI is set.
 set -u
 cd "$(dirname "$0")/.."
 depth=""
@@ -11,7 +11,7 @@ build=build-clang
 case "${1:-}" in
 "" | --in) changed=$(scripts/gates/changed.sh) ;; # 0.4.0 took --in BUILD
 --quick) changed=$(scripts/gates/changed.sh --uncommitted) ;;
---all) changed=$(find src -name '*.c') depth=--deep ;;
+--all) changed=$(scripts/gates/changed.sh && find src packaging -type f) depth=--deep ;;
 *)
     echo "usage: scripts/gates.sh [--quick | --all]" >&2
     exit 2
@@ -24,6 +24,7 @@ to_tidy=$(
     echo "$changed" | sed -n 's|^\(src/.*\)\.[ch]$|\1.c|p' | sort -u | xargs -r ls 2>/dev/null
     echo "$new_tests"
 )
+to_vet=$(echo "$changed" | grep '\.go$' | grep -v '^tests/gates/')
 c_files="" # means all, so the list of the quick run always has one file
 [ "${1:-}" != --quick ] ||
     c_files="src/lib/base/check.h $(echo "$changed" | grep '\.[ch]$' | grep -v '^tests/gates/')"
@@ -33,10 +34,13 @@ skipped=0
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 
-result() { # name, 0 where it is as it should be
+result() { # name, 0 where it is as it should be, 77 where a tool is missing
     if [ "$2" = 0 ]; then
         passed=$((passed + 1))
         echo "ok    $1"
+    elif [ "$2" = 77 ] && [ -z "${CI:-}" ]; then
+        skipped=$((skipped + 1))
+        echo "skip  $1: $(tail -1 "$output")"
     else
         failed=$((failed + 1))
         echo "FAIL  $1"
@@ -56,13 +60,18 @@ refuses() { # name, text that it says, command...
     name=$1
     reason=$2
     shift 2
-    if "$@" >"$output" 2>&1; then
+    "$@" >"$output" 2>&1
+    case $? in
+    0)
         echo "passed, though the sample is bad" >"$output"
         result "$name" 1
-    else
+        ;;
+    77) result "$name" 77 ;;
+    *)
         grep -q "$reason" "$output"
         result "$name" $?
-    fi
+        ;;
+    esac
 }
 
 warnings="-Wall -Wextra -Wconversion -Wno-sign-conversion -Wshadow -Wvla -Wmissing-prototypes -Wswitch-enum -Werror"
@@ -83,14 +92,21 @@ refuses "problems: no remedy" "needs a cause and a remedy" $problems tests/gates
 refuses "problems: no runbook" "has no runbook_url" $problems tests/gates/bad_alert.yml
 holds "python types: the tree" scripts/gates/python.sh types
 refuses "python types: a bad sample" no-untyped-def scripts/gates/python.sh types tests/gates/bad_python.py
-scripts/gates/python.sh lint >"$output" 2>&1
-status=$?
-if [ $status = 77 ] && [ -z "${CI:-}" ]; then
-    skipped=$((skipped + 1))
-    echo "skip  python lint: ruff is not installed"
-else
-    result "python lint: the tree" $status
-    refuses "python lint: a bad sample" "imported but unused" scripts/gates/python.sh lint tests/gates/bad_python.py
+holds "python lint: the tree" scripts/gates/python.sh lint
+refuses "python lint: a bad sample" "imported but unused" scripts/gates/python.sh lint tests/gates/bad_python.py
+holds "go format: the tree" scripts/gates/go.sh format
+refuses "go format: a bad sample" "needs gofmt" scripts/gates/go.sh format tests/gates/go/bad.go
+[ -z "$to_vet" ] || holds "go vet: what has changed" scripts/gates/go.sh vet $depth $to_vet
+refuses "go vet: a bad sample" self-assignment scripts/gates/go.sh vet tests/gates/go/bad.go
+holds "javascript: the tree" scripts/gates/javascript.sh
+refuses "javascript: a bad sample" no-undef scripts/gates/javascript.sh tests/gates/bad_javascript.js
+holds "chart: the tree" scripts/gates/chart.sh
+refuses "chart: a bad sample" "unable to parse YAML" scripts/gates/chart.sh tests/gates/chart
+holds "playbooks: the tree" scripts/gates/ansible.sh load
+refuses "playbooks: a bad sample" "resolve module" scripts/gates/ansible.sh load tests/gates/collection
+if echo "$changed" | grep -qE '^(packaging|scripts/gates)/ansible'; then
+    holds "ansible-lint: the tree" scripts/gates/ansible.sh lint
+    refuses "ansible-lint: a bad sample" "should be named" scripts/gates/ansible.sh lint tests/gates/collection
 fi
 refuses "warnings: a bad sample" conversion gcc $warnings -fsyntax-only tests/gates/bad_warning.c
 holds "shell: the tree" scripts/gates/shell.sh

@@ -10,7 +10,7 @@ gate=${1:-}
 case $gate in
 lint)
     PATH=.deps/python/bin:$PATH
-    command -v ruff >/dev/null || exit 77
+    command -v ruff >/dev/null || { echo "ruff is not installed" && exit 77; }
     exec ruff check --quiet --no-cache --output-format=concise "$@"
     ;;
 types)

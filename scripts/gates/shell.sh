@@ -6,6 +6,6 @@ cd "$(dirname "$0")/../.."
 # tests/gates holds samples that are bad on purpose.
 {
     find scripts packaging tests bench examples -name '*.sh'
-    grep -rlIE '^#!/bin/(ba)?sh' .ci scripts packaging
+    grep -rlIE --exclude='*.py' '^#!.*[/ ](ba|da)?sh\b' .ci scripts packaging tests bench examples
 } | sort -u | grep -v '^tests/gates/' | grep -vxFf scripts/gates/shell-exempt.txt |
     xargs scripts/gates/shell.sh

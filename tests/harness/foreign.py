@@ -89,12 +89,17 @@ def find_go():
     return None
 
 
+def require_go():
+    go = find_go()
+    if not go:
+        raise Unavailable("Go 1.24 or later is not installed")
+    return go
+
+
 def go_program(module, package, ordinary=False, link_flags="-s -w"):
     """The modules of one etcd release name the same versions, so they share Go's cache of compiled packages."""
     def build(folder):
-        go = find_go()
-        if not go:
-            raise Unavailable("Go 1.24 or later is not installed")
+        go = require_go()
         failure = failure_of([go, "build", "-buildvcs=false", "-ldflags=" + link_flags, "-o", folder / "program", "./" + package],
                              SOURCES / module, GOFLAGS="-mod=readonly", GOWORK="off", CGO_ENABLED="0")
         if any(sign in failure for sign in GO_IS_OFFLINE):
@@ -173,6 +178,15 @@ def python_packages(*packages):
         fetch(packages[0], [sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", folder,
                             *packages], folder)
     return Recipe(build, ".", " ".join(packages).encode, False)
+
+
+def node_packages(*packages):
+    """A folder for NODE_PATH, with the programs in .bin/."""
+    def build(folder):
+        require("node", "npm")
+        fetch(packages[0], ["npm", "install", "--prefix", folder, "--engine-strict", "--no-audit", "--no-fund",
+                            "--ignore-scripts", *packages], folder)
+    return Recipe(build, "node_modules", " ".join(packages).encode, False)
 
 
 def debian_services(*packages):
@@ -259,6 +273,7 @@ RECIPES = {
     "kubernetes": conda_programs(KUBERNETES, "kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler"),
     "seaweedfs": conda_programs(SEAWEEDFS, "weed"),
     "minio": conda_programs(MINIO, "minio"),
+    "eslint": node_packages("eslint@9.39.1", "@eslint/js@9.39.1", "globals@17.14.0"),
     "patroni-4.1.1": python_packages("patroni[etcd3,psycopg2-binary]==4.1.1"),
     "ansible": python_packages("ansible-core==2.19.15", "ansible-lint==26.11.0"),
     "host-services": debian_services("openssh-server", "sudo", "ufw", "firewalld"),
@@ -269,7 +284,7 @@ RECIPES = {
     "docker": debian_services("docker.io", "containerd", "runc", "iptables", "tini"),
     "docker-compose": conda_programs("docker-compose=2", "docker-compose"),
     "qemu-static": debian_services("qemu-user-static"),
-    "helm": conda_programs(HELM, "helm"),
+    "helm": conda_programs(HELM, "helm")._replace(ordinary=True),
     "helm-4": conda_programs("kubernetes-helm=4.2", "helm"),
     "guest-amd64": guest_image("amd64"),
     "guest-selinux": guest_image("selinux"),
@@ -281,7 +296,7 @@ RECIPES = {
     "coracle-6631ab3": our_release("6631ab3", "etcd-backup"),
     "coracle-9ad6997": our_release("9ad6997", "etcd-backup"),
 }
-IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "etcd-3.7-symbols", "zookeeper", "consul"}
+IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "etcd-3.7-symbols", "zookeeper", "consul", "eslint"}
 
 
 @functools.cache

@@ -26,32 +26,10 @@ ODD_PREFIX = "-it's $(ETCDCTL_KEY) $$ `x`/"
 ROOT_USER = {"root": {"password": {"secret": "root", "key": "password"}}}
 
 
-def names_of_member(text):
-    return next(set(item["spec"]["dnsNames"]) for item in yaml.safe_load_all(text)
-                if item["kind"] == "Certificate" and item["metadata"]["name"] == "etcd-member")
-
-
 def checks_values():
     with Release("values", archive={"enabled": True}, monitoring={"enabled": True}, tls={"secret": "own"}) as release:
         release.sh("helm lint --strict coracle-*.tgz")
-        for values, words in {"replica=3": "replica", "replicas=0": "replicas", "settings.ETCD_DATA_DIR=/tmp": "ETCD_DATA_DIR",
-                              "auth.users.app.roles={app}": "auth.enabled", "restore.timeline=1": "restore.id",
-                              "restore.id=a": "restore.timeline", "restore.id=a,restore.snapshot=a.db": "restore.claim",
-                              "restore.id=a,restore.timeline=1,restore.time=yesterday": "time",
-                              "restore.id=a,restore.member=other-1": "restore.member",
-                              "settings.ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2397": ":2379",
-                              "tls.enabled=false,auth.enabled=true": "root.password"}.items():
-            assert words in release.sh(f"helm template coracle-*.tgz --kube-version 1.34.0 --set {values}", status=1).stderr
-        assert "name: 123" not in release.sh("helm template 123 coracle-*.tgz --kube-version 1.34.0 --set fullnameOverride=a").stdout
-        digest = "sha256:" + "0" * 64
-        assert set(re.findall(r"image: \S+-shell(.*)", release.render("--set image.digest=" + digest))) == {"@" + digest}
-        # The user's issuer may refuse a name that it has not signed for chart 0.4.0.
-        issued = "--set tls.secret=,tls.certManager.enabled=true"
-        assert names_of_member(release.render(issued)) - names_of_member(release.render(
-            issued + ",tls.certManager.issuerRef.name=vault")) == {
-            "etcd" + domain.replace("NS", release.namespace) for domain in ("", ".NS", ".NS.svc", ".NS.svc.cluster.local")}
         text = release.render()
-        assert text == release.render("--is-upgrade")
         release.sh("kubectl apply --dry-run=server -f -", stdin=text)
 
         items = list(yaml.safe_load_all(text))

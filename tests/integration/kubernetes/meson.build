@@ -3,6 +3,7 @@
 kubernetes_node = {'build': 'plain', 'alone': true, 'timeout': 900}
 process_tests += [
   ['kubernetes-start-scripts', 'essential', [files('start_scripts_test.py'), etcd_exe, disk_fault]],
+  ['kubernetes-chart', 'ordinary', [files('chart_test.py')], {'build': 'plain'}],
   ['kubernetes-helm', 'release', [files('helm_test.py'), build_root], kubernetes_node],
   ['kubernetes-helm-states', 'release', [files('helm_states_test.py'), build_root], {'build': 'plain', 'timeout': 900}],
   ['kubernetes-helm-chaos', 'release', [files('helm_chaos_test.py'), build_root], kubernetes_node],

@@ -1,0 +1,3 @@
+{{- if .Values.tls }}
+kind: [never closed
+{{- end }}

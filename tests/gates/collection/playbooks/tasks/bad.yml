@@ -1,0 +1,2 @@
+---
+- coracle.etcd.no_such_module:

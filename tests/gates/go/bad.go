@@ -1,0 +1,6 @@
+package bad
+
+func  same(count int) int {
+	count = count
+	return count
+}

@@ -1,0 +1,62 @@
+#!/usr/bin/python3
+"""What the packaged chart makes of its values. It needs only Helm, and no node.
+
+    chart_test.py
+"""
+import re
+import tempfile
+from pathlib import Path
+
+from harness import foreign
+from harness.programs import run
+from harness.verdict import run_cases
+
+from release import yaml
+
+EVERY_POD = "archive.enabled=true,monitoring.enabled=true,tls.secret=own"
+
+
+def template(chart, values, *flags, name="etcd", status=0):
+    return run(Path(foreign.program("helm"), "helm"), "template", name, chart, "--namespace", "ns", "--kube-version", "1.26.0",
+               "--set", values, *flags, status=status)
+
+
+def refuses_mistakes(chart):
+    for values, words in {"replica=3": "replica", "replicas=0": "replicas", "settings.ETCD_DATA_DIR=/tmp": "ETCD_DATA_DIR",
+                          "auth.users.app.roles={app}": "auth.enabled", "restore.timeline=1": "restore.id",
+                          "restore.id=a": "restore.timeline", "restore.id=a,restore.snapshot=a.db": "restore.claim",
+                          "restore.id=a,restore.timeline=1,restore.time=yesterday": "time",
+                          "restore.id=a,restore.member=other-1": "restore.member",
+                          "settings.ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2397": ":2379",
+                          "tls.enabled=false,auth.enabled=true": "root.password"}.items():
+        assert words in template(chart, values, status=1).stderr, values
+
+
+def a_name_stays_text(chart):
+    assert "name: 123" not in template(chart, "fullnameOverride=a,tls.secret=own", name="123").stdout
+
+
+def a_digest_pins_every_image(chart):
+    digest = "sha256:" + "0" * 64
+    text = template(chart, f"{EVERY_POD},image.digest={digest}").stdout
+    assert set(re.findall(r"image: \S+-shell(.*)", text)) == {"@" + digest}
+
+
+def asks_a_users_issuer_for_no_new_name(chart):
+    """The issuer may refuse a name that it has not signed for chart 0.4.0."""
+    def names(values):
+        return next(set(item["spec"]["dnsNames"]) for item in yaml.safe_load_all(template(chart, values).stdout)
+                    if item["kind"] == "Certificate" and item["metadata"]["name"] == "etcd-member")
+    issued = "tls.certManager.enabled=true"
+    assert names(issued) - names(issued + ",tls.certManager.issuerRef.name=vault") == {
+        "etcd", "etcd.ns", "etcd.ns.svc", "etcd.ns.svc.cluster.local"}
+
+
+def an_upgrade_renders_as_an_install(chart):
+    assert template(chart, EVERY_POD).stdout == template(chart, EVERY_POD, "--is-upgrade").stdout
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as work:
+        run_cases([refuses_mistakes, a_name_stays_text, a_digest_pins_every_image, asks_a_users_issuer_for_no_new_name,
+                   an_upgrade_renders_as_an_install], run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())
