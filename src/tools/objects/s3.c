@@ -421,7 +421,9 @@ static err list_page(struct listing *self, struct objects *objects, const char *
     call.name = folder;
     call.request.message.query = page_query(self, &call.arena);
     call.request.root = "ListBucketResult";
-    call.request.may_be_slow = self->stem && !objects->settings.is_urgent;
+    if (self->stem && !objects->settings.is_urgent)
+        call.request.probe_query =
+            page_query(&(struct listing){self->prefix, "", .stem = "no-such-folder/"}, &call.arena);
     err result = call_send(&call);
     if (result.code && self->stem && (call.request.was_silent || call.request.status / 100 == 5))
         call.request.reason = arena_printf(

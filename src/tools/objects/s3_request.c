@@ -197,7 +197,7 @@ static uint64_t silence_max_ms(const struct transfer *self)
     uint64_t patience_ms = self->client->limits->patience_ms;
     if (request->only_once)
         return 2000;
-    if (request->may_be_slow)
+    if (request->probe_query)
         return MIN(MAX(patience_ms / 3, SLOW_GROWTH * self->client->slow_ms),
                    SLOW_PATIENCES_MAX * patience_ms);
     if (strcmp(request->message.method, "POST") == 0 && request->message.body.len)
@@ -346,10 +346,20 @@ static err attempt_run(struct attempt *self)
     self->silence_max_ms = silence_max_ms(self->transfer);
     uint64_t begin_ms = self->moved_at_ms = clock_mono_ms();
     CURLcode code = curl_easy_perform(self->transfer->client->curl);
-    if (request->may_be_slow)
+    if (request->probe_query)
         self->transfer->client->slow_ms = clock_mono_ms() - begin_ms;
     TRY(self->aborted);
     return code == CURLE_OK ? judge_answer(self) : judge_connection(self, code);
+}
+
+/* Tells a slow request from an outage, whose end a long wait would miss. */
+static bool answers_probe(struct s3_client *client, const struct s3_request *slow)
+{
+    struct s3_request probe = {.arena = slow->arena, .message = slow->message, .root = slow->root};
+    struct transfer transfer = {.client = client, .request = &probe};
+    AUTO(attempt_done) struct attempt attempt = {.transfer = &transfer};
+    probe.message.query = slow->probe_query;
+    return err_ok(attempt_run(&attempt)) || !attempt.may_pass;
 }
 
 /* A random share of the pause keeps several clients from coming back together. */
@@ -372,6 +382,8 @@ err s3_request_run(struct s3_request *self, struct s3_client *client)
         err result = attempt_run(&attempt);
         if (!attempt.may_pass || self->only_once)
             return result;
+        if (self->was_silent && self->probe_query && !answers_probe(client, self))
+            client->slow_ms = 0;
         longest_wait_ms = MAX(longest_wait_ms, attempt.silence_max_ms);
         bool gets_more_time = self->was_silent && silence_max_ms(&transfer) > longest_wait_ms;
         if (transfer.taken_bytes > taken_bytes || gets_more_time) {

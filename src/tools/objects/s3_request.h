@@ -19,7 +19,10 @@ struct s3_request {
     void *ctx;
     bool only_once;        /* no repeats, and also after the caller has asked to stop */
     bool completes_upload; /* after a conflict S3 demands a new upload, so that is ERR_AGAIN */
-    bool may_be_slow;      /* a server that stays silent gets more time with each attempt */
+    /* If set, the request may be slow. After a silent attempt, it is sent with this query, which
+     * costs the server nothing. Only a server that answers it gets more time for the next attempt.
+     */
+    const char *probe_query;
 
     /* The last answer. Texts are never NULL. */
     long status;     /* 0: none arrived */

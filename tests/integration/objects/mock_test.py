@@ -94,11 +94,19 @@ def slow_listings():
     """Two silent attempts use up the patience of any other request."""
     mock, place = begin()
     place.do("fill", "many", "12")
-    mock.fail_next("stall", "stall")
+    mock.fail_next("stall", "stall", when=lambda request: request.query["prefix"].endswith("00001"))
     assert place.having(patience_s=1).do("list-sparse", "many", "00001").count(b"\n") == 2
     for fault in "stall", s3.error(504, "GatewayTimeout"):
-        mock.fault = lambda request, fault=fault: fault
+        mock.fault = lambda request, fault=fault: fault if request.query["prefix"].endswith("many/") else None
         assert "ExpiredObjectDeleteMarker" in place.having(patience_s=0.2).refuses("ERR_UNREACHABLE", "list-sparse", "many", "")
+
+
+def a_hung_server_gets_no_more_time():
+    """A long wait would miss the end of the outage. Two listings and their probes use up the patience."""
+    mock, place = begin()
+    mock.fault = lambda request: "stall"
+    place.having(patience_s=1).refuses("ERR_UNREACHABLE", "list-sparse", "many", "1")
+    assert sum(request.query["prefix"].endswith("many/1") for request in mock.requests) <= 2
 
 
 def lasting_failures():
@@ -198,4 +206,4 @@ def profiles():
 
 if __name__ == "__main__":
     run_cases([contract, passing_failures, lost_answers, silence, slow_listings, lasting_failures, no_conditions, tls_and_encryption,
-               batches, profiles, a_conflict_ends_an_upload], at_once=3)
+               batches, profiles, a_conflict_ends_an_upload, a_hung_server_gets_no_more_time], at_once=3)
