@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define STEMS_REVISION_MAX (INT64_MAX / 100) /* so that no stride overflows */
+
 /* These are never deleted, so if they were encrypted, their key could never be retired. */
 static bool is_public(const char *name)
 {
@@ -223,26 +225,32 @@ err archive_walk(struct archive *self, uint32_t timeline, enum archive_kind kind
     return walk_run(&walk, from);
 }
 
-/* S3 ends a listing only at the end of a prefix. So each listing covers a power of ten revisions,
- * and there are up to 30 of them until half the stretch's length past its end. */
+static int64_t next_multiple(int64_t revision, int64_t stride)
+{
+    return revision - revision % stride + stride;
+}
+
+/* S3 ends a listing only at the end of a prefix, so each listing covers a power of ten revisions.
+ * Few listings are best, because MinIO reads all names of the folder for each. */
 err archive_walk_stretch(struct archive *self, uint32_t timeline, int64_t from, int64_t until,
-                         err (*visit)(void *ctx, const struct archive_name *name), void *ctx)
+                         int64_t slack, err (*visit)(void *ctx, const struct archive_name *name),
+                         void *ctx)
 {
     char folder[ARCHIVE_NAME_BYTES];
-    struct walk walk = {self,
-                        archive_name_folder(timeline, ARCHIVE_CHANGES, folder),
-                        timeline,
-                        ARCHIVE_CHANGES,
-                        visit,
-                        ctx,
-                        .stem_digits = ARCHIVE_REVISION_DIGITS - 1};
-    int64_t stride = 10, half = (until - from) / 2;
-    for (; stride <= half / 10; stride *= 10)
-        walk.stem_digits--;
-    for (; from - until <= half && from < INT64_MAX - stride; from += stride - from % stride) {
+    archive_name_folder(timeline, ARCHIVE_CHANGES, folder);
+    struct walk walk = {self, folder, timeline, ARCHIVE_CHANGES, visit, ctx};
+    bool has_stems = objects_place_is_url(objects_place(self->objects)) &&
+                     until < STEMS_REVISION_MAX && slack < STEMS_REVISION_MAX;
+    while (has_stems && from - until <= slack) {
+        int64_t stride = 10;
+        walk.stem_digits = ARCHIVE_REVISION_DIGITS - 1;
+        for (; 10 * stride <= slack || next_multiple(from, 10 * stride) - until <= slack / 4;
+             stride *= 10)
+            walk.stem_digits--;
         TRY(walk_run(&walk, from));
         if (walk.visited.code)
             return OK;
+        from = next_multiple(from, stride);
     }
     walk.stem_digits = 0;
     return walk_run(&walk, from);

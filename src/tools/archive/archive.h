@@ -72,10 +72,11 @@ MUST err archive_timelines(struct archive *self, struct archive_names *starts);
  * use the archive; its error is the result. Fails also: ERR_AGAIN, as `streams_listings` says. */
 MUST err archive_walk(struct archive *self, uint32_t timeline, enum archive_kind kind, int64_t from,
                       err (*visit)(void *ctx, const struct archive_name *name), void *ctx);
-/* As archive_walk over the changes in a bucket, for a `visit` that has enough soon after `until`.
- * A page of 1,000 names spans weeks of merged changes, and a versioned bucket would read all their
- * delete markers for it. This walk makes the bucket read little beyond its end. */
+/* As archive_walk over the changes, for a `visit` that has enough within `slack` revisions after
+ * `until`. A page of 1,000 names spans weeks of merged changes, and a versioned bucket would read
+ * all their delete markers for it. This walk makes the bucket read little beyond its end. */
 MUST err archive_walk_stretch(struct archive *self, uint32_t timeline, int64_t from, int64_t until,
+                              int64_t slack,
                               err (*visit)(void *ctx, const struct archive_name *name), void *ctx);
 /* Appends those names, or all. */
 MUST err archive_list_from(struct archive *self, uint32_t timeline, enum archive_kind kind,

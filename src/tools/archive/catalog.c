@@ -213,8 +213,8 @@ static err stretch_list(struct stretch *self, struct archive *archive)
     if (self->until == INT64_MAX)
         return archive_list_from(archive, timeline->number, ARCHIVE_CHANGES, self->from,
                                  &timeline->changes);
-    return archive_walk_stretch(archive, timeline->number, self->from, self->until, stretch_add,
-                                self);
+    return archive_walk_stretch(archive, timeline->number, self->from, self->until,
+                                (self->until - self->from) / 2, stretch_add, self);
 }
 
 /* A clock that was set back causes a base, and then shows only in the changes before that base. So

@@ -600,12 +600,30 @@ static err sweep_merged(struct archive_merger *merger, const struct archive_name
     return delete_doomed(&self);
 }
 
+/* After a start, spares merging a second listing of what the sweep has found merged. */
+static void skip_merged(struct archive_merger *self, const struct window *window)
+{
+    const struct archive_names *originals = &window->originals, *merged = &window->merged;
+    int64_t done = merged->count ? merged->items[merged->count - 1].last : 0;
+    for (size_t i = 0; i < originals->count; i++) {
+        const struct archive_name *original = &originals->items[i], *holder;
+        int64_t reached = original->after;
+        while (reached < original->last && (holder = archive_names_at(merged, reached + 1)))
+            reached = holder->last;
+        if (reached < original->last && original->stored_bytes <= SMALL_BYTES_MAX)
+            done = MIN(done, reached);
+    }
+    self->merged_revision = MAX(self->merged_revision, done);
+}
+
 static err sweep(struct archive_merger *self)
 {
     AUTO(window_done) struct window window = {.age_ms = SWEEP_AGE_MS};
     while (true) {
         int64_t from = self->swept_revision;
         TRY(window_load(&window, self, from));
+        if (!from)
+            skip_merged(self, &window);
         const struct archive_name *originals = window.originals.items;
         int64_t end = window_is_full(&window) ? originals[WINDOW_NAMES - 1].last : INT64_MAX;
         for (size_t i = 0; i < window.merged.count && window.merged.items[i].last < end; i++) {

@@ -8,6 +8,7 @@
 
 /* Parts whose owner has not appeared within this time belong to a follower that was killed. */
 #define ORPHAN_AGE_MS ARCHIVE_DAY_MS
+#define SLACK_SHARE   8 /* of the revisions that stay; about a day, as a rule */
 
 struct pruning {
     struct archive *archive;
@@ -20,8 +21,9 @@ struct pruning {
     const struct archive_name *keeper;
     int64_t floor; /* changes up to this revision are not needed */
     bool has_work;
-    struct map dead; /* the IDs of parts that will be deleted */
-    struct map seen; /* the IDs of all parts */
+    struct map dead;    /* the IDs of parts whose owner is deleted */
+    struct map orphans; /* the IDs of old parts whose owner the walks have not met */
+    struct map seen;    /* the IDs of all parts */
 };
 
 static err check_stop(struct pruning *self)
@@ -45,6 +47,7 @@ static err delete_object(struct pruning *self, const struct archive_name *name)
         (self->batch.count && self->batch.items[0].kind != name->kind))
         TRY(delete_batch(self));
     archive_names_add(&self->batch, name);
+    (void)map_remove(&self->orphans, name->id);
     if (map_get(&self->seen, name->id))
         (void)map_put(&self->dead, name->id, self);
     return OK;
@@ -82,6 +85,17 @@ static void choose_keeper(struct pruning *self)
     }
 }
 
+/* For a `visit` that has enough soon after the keeper. */
+static err walk_changes(struct pruning *self, int64_t from,
+                        err (*visit)(void *ctx, const struct archive_name *name), void *ctx)
+{
+    int64_t until = self->keeper->last;
+    int64_t slack = (self->bases.items[self->bases.count - 1].last - until) / SLACK_SHARE;
+    if (!slack)
+        return archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, from, visit, ctx);
+    return archive_walk_stretch(self->archive, self->timeline, from, until, slack, visit, ctx);
+}
+
 static err note_oldest_changes(void *ctx, const struct archive_name *name)
 {
     struct pruning *self = ctx;
@@ -102,8 +116,7 @@ static err verify_keeper(struct pruning *self)
     AUTO(archive_path_done)
     struct archive_path path = archive_path_begin(keeper->after, keeper->last);
     TRY(archive_read(self->archive, keeper, 1, &visitor));
-    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, keeper->after,
-                     archive_path_offer, &path));
+    TRY(walk_changes(self, keeper->after, archive_path_offer, &path));
     return archive_replay(self->archive, &path, UINT64_MAX, &(struct archive_hooks){0}, &auth);
 }
 
@@ -114,20 +127,19 @@ static err prune_bases(struct pruning *self)
         if (is_obsolete(self, base))
             TRY(delete_object(self, base));
         else
-            (void)map_remove(&self->dead, base->id);
+            (void)map_remove(&self->orphans, base->id);
     }
     return OK;
 }
 
 /* ── Changes, gaps and parts ────────────────────────────────────────────────────────────────── */
 
-/* An old part counts as an orphan until the walks meet its owner. */
 static err note_part(void *ctx, const struct archive_name *part)
 {
     struct pruning *self = ctx;
     (void)map_put(&self->seen, part->id, self);
     if (part->after <= self->keeper->after && part->time_ms + ORPHAN_AGE_MS < self->keeper->time_ms)
-        (void)map_put(&self->dead, part->id, self);
+        (void)map_put(&self->orphans, part->id, self);
     return OK;
 }
 
@@ -136,14 +148,15 @@ static err prune_range(void *ctx, const struct archive_name *name)
     struct pruning *self = ctx;
     if (name->last <= self->floor)
         return delete_object(self, name);
-    (void)map_remove(&self->dead, name->id);
-    return check_stop(self);
+    (void)map_remove(&self->orphans, name->id);
+    return self->orphans.count ? check_stop(self) : ARCHIVE_ENOUGH;
 }
 
 static err prune_part(void *ctx, const struct archive_name *part)
 {
     struct pruning *self = ctx;
-    return map_get(&self->dead, part->id) ? delete_object(self, part) : OK;
+    bool is_dead = map_get(&self->dead, part->id) || map_get(&self->orphans, part->id);
+    return is_dead ? delete_object(self, part) : OK;
 }
 
 static err prune(struct pruning *self, uint64_t last_keeper_id)
@@ -153,15 +166,14 @@ static err prune(struct pruning *self, uint64_t last_keeper_id)
     if (!self->keeper)
         return OK;
     if (!self->has_work && self->keeper->id != last_keeper_id)
-        TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, note_oldest_changes,
-                         self));
+        TRY(walk_changes(self, 0, note_oldest_changes, self));
     if (!self->has_work)
         return OK;
     TRY(verify_keeper(self));
     TRY(archive_walk(self->archive, self->timeline, ARCHIVE_PART, 0, note_part, self));
     TRY(prune_bases(self));
     TRY(archive_walk(self->archive, self->timeline, ARCHIVE_GAP, 0, prune_range, self));
-    TRY(archive_walk(self->archive, self->timeline, ARCHIVE_CHANGES, 0, prune_range, self));
+    TRY(walk_changes(self, 0, prune_range, self));
     TRY(archive_walk(self->archive, self->timeline, ARCHIVE_PART, 0, prune_part, self));
     return delete_batch(self);
 }
@@ -171,11 +183,10 @@ err archive_prune(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms
 {
     struct pruning self = {archive, timeline, cutoff_ms, stop};
     self.deleted = deleted;
-    map_init(&self.dead);
-    map_init(&self.seen);
     err e = prune(&self, *keeper_id);
     *keeper_id = err_ok(e) && self.keeper ? self.keeper->id : 0;
     map_done(&self.dead);
+    map_done(&self.orphans);
     map_done(&self.seen);
     archive_names_done(&self.bases);
     archive_names_done(&self.batch);

@@ -198,24 +198,44 @@ def a_restore_lists_from_its_base():
         assert sum(size for name, size in past.mock.answer_sizes if "/changes/" in name and "-" not in name) < 2000
 
 
-def a_restore_lists_its_day():
-    """A versioned bucket reads the delete markers of all names that a listing could return."""
+def six_days():
+    """Also returns a function that says how many days the mock's requests have listed. A versioned bucket reads the
+    delete markers of all names that a listing could return."""
+    def days_listed():
+        queries = [request.query for request in past.mock.requests if "/changes/" in request.query.get("prefix", "")]
+        return sum(name.startswith(query["prefix"]) and name > query.get("start-after", "")
+                   for query in queries for name in originals) / 144
+
     past = in_bucket(8 * 24)
     for _ in range(6):
         past.go_on(DAY_MS, 10 * MINUTE_MS)
         past.take_base()
     originals = past.names()
+    return past, days_listed
+
+
+def a_restore_lists_its_day():
+    past, days_listed = six_days()
     past.shrink()
     for revision in range(70, past.revision, 144):
         for flags in ["--rev", revision], ["--time", "@%d" % (past.times[revision] // 1000)]:
             past.mock.requests.clear()
             assert "revision %d:" % revision in (said := past.archive.snapshot(*flags)) and "Warning" not in said, said
             assert revision + int(said.partition("--bump-revision")[2].split()[0]) >= past.revision + 10**9, said
-            queries = [request.query for request in past.mock.requests if "/changes/" in request.query.get("prefix", "")]
-            markers = sum(name.startswith(query["prefix"]) and name > query.get("start-after", "")
-                          for query in queries for name in originals)
-            assert markers < 1.5 * 144, (flags, markers)
+            assert days_listed() < 1.5, (flags, days_listed())
     past.check(10, starts_member=False)
+
+
+def a_start_lists_the_archive_once():
+    """That is for merging. Pruning lists the first day."""
+    past, days_listed = six_days()
+    with past:
+        past.merge()
+        past.mock.requests.clear()
+        follower = past.follow("--keep=7d")
+        wait_for(lambda: follower.metric("merges_total") and follower.log_lines("pruned the archive"), follower.log_text)
+        follower.stop()
+    assert days_listed() < 9 and past.archive.spans() == [(1, "restorable", 145, past.revision)], days_listed()
 
 
 def keys_stay():
@@ -289,5 +309,6 @@ def leases_and_large_values():
 if __name__ == "__main__":
     run_cases([three_archivers, late_changes, a_clock_is_set_back, damage, a_restore_in_progress, deletion_is_forbidden,
                a_restore_lists_from_its_base, leases_and_large_values, hour_by_hour, a_former_timeline,
-               a_restore_lists_its_day, keys_stay, stopped_merging_shows], only=CASES, at_once=2)
+               a_restore_lists_its_day, a_start_lists_the_archive_once, keys_stay, stopped_merging_shows],
+              only=CASES, at_once=2)
     leave()
