@@ -38,6 +38,8 @@ int backup_run_drill(struct ctl *ctl, const void *options_ptr, struct strings ar
 
     const struct textfile_gauge gauges[] = {
         {"coracle_archive_drill_failed", !has_passed, "Whether the last drill failed."},
+        {"coracle_archive_past_drill_failed", self.has_past_failed,
+         "Whether the last drill could not restore its older moment."},
         {"coracle_archive_drill_timestamp_seconds", (int64_t)(archive_now_ms() / MS_PER_S),
          "When the last drill ended."},
         {"coracle_archive_drill_duration_seconds",

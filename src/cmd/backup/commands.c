@@ -59,8 +59,9 @@ static const struct command commands[] = {
     {.name = "drill",
      .use = "drill <archive> [flags]",
      .brief = "Restores an archive into a scratch folder, and compares it with the cluster",
-     .more = "It then restores a random older moment within the retention.\n"
-             "Without an archive, it takes BACKUP_ARCHIVE and the rest from backup.conf.",
+     .more =
+         "It then restores a random older moment within the retention, and warns if it cannot.\n"
+         "Without an archive, it takes BACKUP_ARCHIVE and the rest from backup.conf.",
      .group = GROUP_CLUSTER,
      .flags = drill_flags,
      .options_bytes = sizeof(struct drill_options),

@@ -275,18 +275,17 @@ static enum follow_drill_outcome run_past(struct drill *self)
     return outcome;
 }
 
-/* The store may have been larger then, so a lack of space is no failure. */
-static bool passes_past(struct drill *self)
+/* Scripts and playbooks stop at a failed drill, and nothing that they could do mends the past. */
+static void warn_of_past(struct drill *self)
 {
     enum follow_drill_outcome outcome = run_past(self);
     if (outcome == FOLLOW_DRILL_SKIPPED)
         (void)fputs("Warning: there is no disk space to restore the older moment\n", stderr);
-    /* The playbooks' backups.py looks for the first three words, and then only warns. */
-    if (outcome == FOLLOW_DRILL_FAILED)
-        (void)ctl_fail(
-            CTL_ERROR,
-            "the present restores, but an older moment does not; run etcd-backup verify");
-    return outcome != FOLLOW_DRILL_FAILED;
+    self->has_past_failed = outcome == FOLLOW_DRILL_FAILED;
+    if (self->has_past_failed) /* the playbooks' backups.py looks for "the present restores" */
+        (void)fputs(
+            "Warning: the present restores, but an older moment does not; run etcd-backup verify\n",
+            stderr);
 }
 
 enum follow_drill_outcome drill_run(struct drill *self)
@@ -298,8 +297,8 @@ enum follow_drill_outcome drill_run(struct drill *self)
     int64_t revision = run_in_scratch(self, step_present);
     if (revision <= 0)
         return outcome_of(revision);
-    if (self->scope == DRILL_BOTH && !passes_past(self))
-        return FOLLOW_DRILL_FAILED;
+    if (self->scope == DRILL_BOTH)
+        warn_of_past(self);
     (void)printf("The drill has passed. Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64
                  " keys equal the cluster's\n",
                  self->notes->timeline, revision, self->notes->equal_count);

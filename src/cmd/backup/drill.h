@@ -28,6 +28,7 @@ struct drill {
     enum drill_scope scope;
 
     /* Set by drill_run. */
+    bool has_past_failed; /* with DRILL_BOTH, whose outcome is that of the present */
     char scratch[PATH_MAX];
     struct drill_notes *notes; /* shared with its child processes, for the life of this one */
 };

@@ -14,27 +14,28 @@ static bool is_public(const char *name)
     return true;
 }
 
-static struct bytes id_text(const struct archive_root *root, char text[TEXT_BYTES])
+static const struct objects_settings settings = {.for_writing = true, .is_public = is_public};
+
+static struct bytes text_of(uint64_t number, char text[TEXT_BYTES])
 {
-    (void)snprintf(text, TEXT_BYTES, "%016" PRIx64 "\n", root->identity.id);
+    (void)snprintf(text, TEXT_BYTES, "%016" PRIx64 "\n", number);
     return bytes_str(text);
 }
 
 /* 0 if the text holds none. */
-static uint64_t id_of(struct bytes known)
+static uint64_t number_of(struct bytes known)
 {
     char text[TEXT_BYTES] = "";
-    uint64_t id;
+    uint64_t number;
     if (known.len)
         memcpy(text, known.data, known.len - 1); /* without the line feed */
-    return err_ok(number_read_unsigned(text, 16, &id)) ? id : 0;
+    return err_ok(number_read_unsigned(text, 16, &number)) ? number : 0;
 }
 
 err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive)
 {
     if (!*state_dir || archive->identity.id)
         return archive_root_open(root, archive);
-    const struct objects_settings settings = {.for_writing = true, .is_public = is_public};
     const char *place = objects_place(archive->objects);
     char name[TEXT_BYTES], id[TEXT_BYTES];
     AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
@@ -46,10 +47,10 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
     if (err_ok(e)) {
         TRY(archive_root_load(root, archive));
         if (!root->identity.id && objects_place_is_url(place)) { /* it has expired */
-            archive->identity = (struct archive_identity){id_of(buf_bytes(&known)), 1};
+            archive->identity = (struct archive_identity){number_of(buf_bytes(&known)), 1};
             return archive_root_open(root, archive);
         }
-        if (!bytes_equal(buf_bytes(&known), id_text(root, id)))
+        if (!bytes_equal(buf_bytes(&known), text_of(root->identity.id, id)))
             return archive_fail(archive, ERR_UNREACHABLE,
                                 "%s does not hold the archive that this host has written: mount "
                                 "it, or remove %s/%s to use what is there now",
@@ -59,9 +60,41 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
     }
     TRY(archive_root_open(root, archive));
     if (err_is(e, ERR_NOT_FOUND))
-        e = objects_put(state, name, id_text(root, id));
+        e = objects_put(state, name, text_of(root->identity.id, id));
     if (e.code && !err_is(e, ERR_EXISTS))
         LOGW("cannot save the archive's ID on this host; a restart will not detect a missing mount",
              LOG_STR("error", objects_failure(state)), LOG_PROBLEM("archive-id"));
     return OK;
+}
+
+static const char *name_of(const struct follow_promise *promise, char name[TEXT_BYTES])
+{
+    const uint64_t numbers[] = {promise->root.id, promise->root.version, promise->timeline,
+                                promise->keep_ms};
+    uint32_t sum = crc32c(crc32c(0, bytes_str(promise->place)), bytes_of(numbers, sizeof(numbers)));
+    (void)snprintf(name, TEXT_BYTES, "oldest-%08" PRIx32, sum);
+    return name;
+}
+
+void follow_known_remember(const char *state_dir, const struct follow_promise *promise,
+                           uint64_t oldest_ms)
+{
+    char name[TEXT_BYTES], text[TEXT_BYTES];
+    if (!*state_dir)
+        return;
+    AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
+    if (err_ok(objects_open(state)))
+        (void)err_ok(objects_put(state, name_of(promise, name), text_of(oldest_ms, text)));
+}
+
+uint64_t follow_known_recall(const char *state_dir, const struct follow_promise *promise)
+{
+    char name[TEXT_BYTES];
+    if (!*state_dir)
+        return 0;
+    AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
+    AUTO(buf_done) struct buf known = {.limit = TEXT_BYTES};
+    if (objects_open(state).code || objects_get_all(state, name_of(promise, name), &known).code)
+        return 0;
+    return number_of(buf_bytes(&known));
 }

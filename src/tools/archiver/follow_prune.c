@@ -8,6 +8,7 @@
 #include "archive/prune.h"
 #include "archive/root.h"
 #include "archiver/follow.h"
+#include "archiver/follow_known.h"
 #include "archiver/follow_metrics.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -30,9 +31,10 @@ struct pruner {
     struct archive_root_row last_row;
     uint64_t longest_keep_ms; /* that this process has seen recorded for that row's timeline */
     struct map keeper_ids;    /* timeline -> that of archive_prune, in place of a pointer */
-    /* The oldest moment of the timeline that this process has seen restorable, and that the
+    /* The oldest moment of the timeline that this host has seen restorable, and that the
      * retention still covers; 0: none. */
     uint64_t promised_ms;
+    bool has_seen_base; /* in the last run */
 };
 
 static const struct archive_root_row *own_row(const struct pruner *self)
@@ -136,12 +138,20 @@ static err publish_reach(struct pruner *self)
     uint64_t now_ms = archive_now_ms(), oldest_ms = now_ms, keep_ms = own_row(self)->keep_ms;
     for (size_t i = 0; i < bases.count; i++)
         oldest_ms = MIN(oldest_ms, bases.items[i].time_ms);
+    const char *state_dir = self->follow->settings.state_dir;
+    const struct follow_promise promise = {self->follow->settings.place, self->root.identity,
+                                           self->mark.timeline, keep_ms};
+    if (!self->promised_ms)
+        self->promised_ms = follow_known_recall(state_dir, &promise);
     if (oldest_ms < (self->promised_ms ? self->promised_ms : now_ms))
         self->promised_ms = oldest_ms;
     if (self->promised_ms && keep_ms < now_ms)
         self->promised_ms = MAX(self->promised_ms, now_ms - keep_ms);
+    if (self->promised_ms && !follow_known_recall(state_dir, &promise))
+        follow_known_remember(state_dir, &promise, self->promised_ms);
     uint64_t lost_ms =
         self->promised_ms && oldest_ms > self->promised_ms ? oldest_ms - self->promised_ms : 0;
+    self->has_seen_base = bases.count > 0;
     metric_set(&follow_metrics.oldest_time, bases.count ? (int64_t)(oldest_ms / MS_PER_S) : 0);
     metric_set(&follow_metrics.lost, (int64_t)(lost_ms / MS_PER_S));
     return OK;
@@ -191,6 +201,7 @@ void *follow_pruner_main(void *follow)
 {
     struct pruner self = {.follow = follow};
     uint64_t next_ms = 0;
+    bool was_based = false;
     if (self.follow->settings.is_for_one_base)
         return NULL;
     io_background_enter(FOLLOW_YIELDING_NICE);
@@ -205,11 +216,14 @@ void *follow_pruner_main(void *follow)
             self.mark.timeline != before.timeline || self.mark.history_id != before.history_id;
         if (self.mark.timeline != before.timeline)
             self.promised_ms = 0;
+        /* Another archiver may have taken the first base. */
+        bool is_based = follow_is_based(self.follow);
+        is_wanted |= is_based && !was_based && !self.has_seen_base;
+        was_based = is_based;
         if (!self.mark.run || !(is_wanted || clock_mono_ms() >= next_ms))
             continue;
         err e = complain(&self, run_once(&self));
-        /* Another archiver may be taking the first base. */
-        next_ms = clock_mono_ms() + (e.code || !self.promised_ms ? RETRY_MS : PERIOD_MS);
+        next_ms = clock_mono_ms() + (e.code ? RETRY_MS : PERIOD_MS);
     }
     map_done(&self.keeper_ids);
     archive_root_done(&self.root);

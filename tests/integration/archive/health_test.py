@@ -141,7 +141,7 @@ def a_start_without_the_mount():
     with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
         follower = archive.follow(cluster.endpoints(), "--state-dir", state)
         follower.wait_revision(1)
-        known, = state.iterdir()
+        known, = state.glob("archive-*")
         for remedy, first in (lambda: archive.mount("share"), 1), (known.unlink, 3):
             follower.kill()
             below = archive.mount("below")

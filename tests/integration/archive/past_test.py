@@ -10,6 +10,7 @@ from pathlib import Path
 from harness import s3
 from harness.archive_past import DAY_MS, HOUR_MS, Past, hours_ago
 from harness.archives import DAY_NS, Archive
+from harness.cluster import Cluster
 from harness.faults import Orders
 from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
@@ -18,6 +19,7 @@ from harness.waiting import wait_for
 ETCD, CTL, UTL, BACKUP, LIBRARY, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
 DRILLED, FAILED = "drilled an older moment", "cannot restore an older moment"
+WARNING = "Warning: the present restores, but an older moment does not"
 
 
 def history(bases, step_ms, mock=None):
@@ -29,14 +31,18 @@ def history(bases, step_ms, mock=None):
     return past
 
 
-def drill_until(past, words):
-    """All earlier drills must pass."""
+def drill_warns(past, words):
+    """Drills until one prints the words. No earlier one may warn. Each exits with 0, as scripts for 0.5.0 expect."""
     def drill():
-        done = past.archive.run("drill", "--endpoints", past.cluster.endpoints(), "--command-timeout=60s", status=None)
-        assert ("The drill has passed" in done.stdout) == (done.returncode == 0), done
-        assert words in done.stderr or done.returncode == 0, done
+        done = past.archive.run("drill", "--endpoints", past.cluster.endpoints(), "--command-timeout=60s",
+                                "--metrics-file", metrics)
+        assert "The drill has passed" in done.stdout and "coracle_archive_drill_failed 0\n" in metrics.read_text(), done
+        assert "coracle_archive_past_drill_failed %d\n" % (WARNING in done.stderr) in metrics.read_text(), done
+        assert words in done.stderr or WARNING not in done.stderr, done
         return words in done.stderr and done
-    return wait_for(drill, words)
+
+    metrics = Path(past.archive.scratch, "metrics")
+    return WARNING in wait_for(drill, words).stderr
 
 
 def damage():
@@ -46,7 +52,7 @@ def damage():
     intact = path.read_bytes()
     with past:
         path.write_bytes(intact + b"rot")
-        assert drill_until(past, path.name).returncode == 1
+        assert drill_warns(past, path.name)
         follower = past.follow("--drill-interval=200ms")
         follower.wait_for_log(FAILED, path.name, count=3)
         assert DRILLED not in follower.log_text().partition(FAILED)[2]
@@ -64,10 +70,10 @@ def a_hole():
     past = history(1, 16 * HOUR_MS)
     with past:
         os.remove(past.archive.files("changes")[0])
-        assert drill_until(past, "lacks the object with revision 2").returncode == 1
+        assert drill_warns(past, "lacks the object with revision 2")
         Path(past.archive.place, "timelines/0001/gaps").mkdir()
         past.store_range("gaps", 1, 2, past.times[2], b"")
-        assert drill_until(past, "recorded gap").returncode == 0
+        assert not drill_warns(past, "recorded gap")
 
 
 def pruned_meanwhile():
@@ -79,7 +85,7 @@ def pruned_meanwhile():
     base = min(name for name in past.mock.objects if "/bases/" in name)
     with past:
         past.mock.fault = prune
-        assert drill_until(past, base).returncode == 0
+        assert not drill_warns(past, base)
 
 
 def before_the_first_base_of_a_timeline():
@@ -98,12 +104,17 @@ def the_oldest_restore_point():
         oldest_ms = 1000 * follower.metric("oldest_restore_point_timestamp_seconds")
         return (oldest_ms - past.times[1]) / DAY_MS, round(follower.metric("lost_seconds") / 86400)
 
+    def follow(keep):
+        started = past.follow("--keep", keep, "--base-interval=6h", "--state-dir", past.archive.scratch,
+                              environment=clock.environment)
+        wait_for(lambda: started.metric("prunings_total"), started.log_text)
+        return started
+
     past = history(6, DAY_MS)
     clock = Orders(os.path.join(past.archive.scratch, "orders"), LIBRARY, "/target")
     with past:
-        for keep, day in ("30d", 0), ("4d", 2), ("6d", 2):
-            follower = past.follow("--keep", keep, "--base-interval=6h", environment=clock.environment)
-            wait_for(lambda f=follower: f.metric("prunings_total"), follower.log_text)
+        for keep, day in ("30d", 0), ("4d", 2), ("30d", 2), ("6d", 2):
+            follower = follow(keep)
             assert reach() == (day, 0), keep
             if keep != "6d":
                 follower.stop()
@@ -112,9 +123,21 @@ def the_oldest_restore_point():
         for day, expected in enumerate([(4, 2), (4, 2), (4, 1), (4, 0), (5, 0)], 1):
             follower.set_clock(clock, day * DAY_NS)
             assert reach() == expected, (day, reach())
+            if day in (1, 5):
+                follower.stop()
+                follower = follow("6d")
+                assert reach() == expected, ("after a restart", day, reach())
         follower.stop()
 
 
+def the_first_base_of_another_archiver():
+    archive = Archive(BACKUP)
+    with Cluster(ETCD) as cluster:
+        for follower in [archive.follow(cluster.endpoints(), "--drill-interval=0") for _ in range(2)]:
+            wait_for(lambda f=follower: f.metric("oldest_restore_point_timestamp_seconds"), follower.log_text)
+            follower.stop()
+
+
 if __name__ == "__main__":
-    leave(run_cases([damage, a_hole, pruned_meanwhile, before_the_first_base_of_a_timeline, the_oldest_restore_point],
-                    only=CASES))
+    leave(run_cases([damage, a_hole, pruned_meanwhile, before_the_first_base_of_a_timeline, the_oldest_restore_point,
+                     the_first_base_of_another_archiver], only=CASES))

@@ -147,10 +147,8 @@ class Run:
     def check(self):
         self.follower.wait_healthy()
         self.remember()
-        drill = self.archive.run("drill", "--timeline=1", "--endpoints", self.cluster.endpoints(), "--command-timeout=60s",
-                                 status=None)
-        if drill.returncode:  # its older moment may need an object that the test has deleted
-            assert "the present restores" in drill.stderr, drill
+        drill = self.archive.run("drill", "--timeline=1", "--endpoints", self.cluster.endpoints(), "--command-timeout=60s")
+        if "the present restores" in drill.stderr:  # its older moment may need an object that the test has deleted
             assert any("lacks the object with revision %d\n" % revision in drill.stderr for revision in self.lost), drill
         kept = [(moment, revision) for day, moment, revision in self.moments if day > self.day - KEEP_DAYS]
         offered = {revision for timeline, state, first, last in self.archive.spans()

@@ -133,8 +133,8 @@ def drill(host: Host, program: Path) -> str:
         while True:
             status, output, errors = host.attempt("nice", program, "drill", f"--wait={timeout_s}s", *flags)
             if status == 0 and host.is_active("etcd-archive.service"):
-                return output.strip()
-            if "the present restores" in errors and host.is_active("etcd-archive.service"):
+                if "the present restores" not in errors:
+                    return output.strip()
                 host.module.warn(errors.strip())
                 return "The archive restores the present, but not all of its past: run etcd-backup verify."
             lack = re.search("not enough (disk space|inodes).*|no space left on device", errors)
