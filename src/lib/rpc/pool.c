@@ -11,10 +11,11 @@
 /* Before each block. With malloc's own 8 bytes, a block takes 16 more than its size. */
 struct pool_head {
     uint64_t size : 40;
-    uint64_t class : 8; /* POOL_CLASSES: straight from malloc */
-    uint64_t magic : 16;
+    uint64_t class : 8;  /* POOL_CLASSES: straight from malloc */
+    uint64_t magic : 16; /* POOL_MAGIC only while the block is in use, so a double free fails */
 };
 #define POOL_MAGIC      0x706fu
+#define SPARE_MAGIC     0x7370u
 #define BLOCK_BYTES_MAX ((UINT64_C(1) << 40) - 1)
 
 #if ADDRESS_SANITIZED || defined(CORACLE_DCHECK)
@@ -60,6 +61,9 @@ static inline void *block_take(struct rpc_pool *self, size_t n, size_t size, uns
         self->free[class] = taken->next;
         __builtin_prefetch(taken->next); /* its link is read by the next call; NULL does no harm */
         self->kept_bytes -= size;
+        struct pool_head *head = (struct pool_head *)(void *)taken - 1;
+        CHECK(head->magic == SPARE_MAGIC); /* else a write after free has changed a link */
+        head->magic = POOL_MAGIC;
         return taken;
     }
     CHECK(size <= BLOCK_BYTES_MAX);
@@ -96,13 +100,14 @@ void pool_release(struct rpc_pool *self, void *p)
     self->used_bytes -= head->size;
     if (POOL_KEEPS && head->class < POOL_CLASSES &&
         self->kept_bytes + head->size <= self->limits.spare_bytes_max) {
+        head->magic = SPARE_MAGIC;
         struct pool_free *freed = p;
         freed->next = self->free[head->class];
         self->free[head->class] = freed;
         self->kept_bytes += head->size;
         return;
     }
-    head->magic = 0;
+    explicit_bzero(head, sizeof(*head)); /* the compiler would drop a plain store before free */
     free(head);
 }
 

@@ -4,6 +4,8 @@ foreach name : ['call', 'flood', 'formats', 'http1', 'http2', 'data_source', 'pi
   test('rpc-' + name, executable('rpc_' + name + '_test', name + '_test.c',
     link_with: rpc_pair, dependencies: [rpc_dep, cmocka_dep]), suite: 'unit', timeout: 120)
 endforeach
+test('rpc-pool', executable('rpc_pool_test', 'pool_test.c', dependencies: [rpc_dep, cmocka_dep]),
+  suite: ['unit', 'plain', 'ordinary'])
 rpc_programs = {}
 foreach name : ['measure', 'serve']
   rpc_programs += {name: executable('rpc_' + name, name + '.c', link_with: rpc_pair,
