@@ -1,6 +1,8 @@
-# The schema, and the C that protoc-c makes of it: proto_dep carries the library and the headers,
+# The schema, and the C that protobuf-c makes of it: proto_dep carries the library and the headers,
 # as sources, so that whoever includes one is compiled after it was made.
-protoc_c = find_program('protoc-c')
+
+# protobuf-c 1.5.1 deprecates its own command. Debian's packages of it do not bring protoc along.
+protoc = find_program(protobufc_dep.version().version_compare('>=1.5.1') ? ['protoc', 'protoc-c'] : ['protoc-c', 'protoc'])
 proto_names = ['mvccpb', 'authpb', 'membershippb', 'etcdserverpb', 'etcdserverpb_v2',
   'etcdserverpb_internal', 'raftpb', 'walpb', 'snappb', 'leasepb', 'v3lockpb', 'v3electionpb',
   'health']
@@ -14,7 +16,7 @@ endforeach
 proto_generated = custom_target('proto',
   input: proto_inputs,
   output: proto_outputs,
-  command: [protoc_c, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  command: [protoc, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 proto_headers = []
 foreach i : range(proto_names.length())
   proto_headers += proto_generated[2 * i]
@@ -25,7 +27,7 @@ proto_descriptor_set = custom_target('proto-descriptors',
   input: proto_inputs + files('doctorpb.proto', 'coraclepb.proto'),
   output: 'schema.pb',
   build_by_default: true,
-  command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 
 proto_inc = include_directories('.')
 proto_lib = static_library('proto', proto_generated,
@@ -50,7 +52,7 @@ proto_descriptor_list = custom_target('proto-descriptor-list',
 coracle_proto = custom_target('coracle-proto',
   input: ['coraclepb.proto', 'doctorpb.proto'],
   output: ['coraclepb.pb-c.h', 'doctorpb.pb-c.h', 'coraclepb.pb-c.c', 'doctorpb.pb-c.c'],
-  command: [protoc_c, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  command: [protoc, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 coracle_proto_dep = declare_dependency(
   link_with: static_library('coracle_proto', coracle_proto, dependencies: proto_dep,
     c_args: ['-w']),
@@ -61,7 +63,7 @@ coracle_proto_dep = declare_dependency(
 observe_proto = custom_target('observe-proto',
   input: ['otlp.proto', 'pprof.proto'],
   output: ['otlp.pb-c.h', 'pprof.pb-c.h', 'otlp.pb-c.c', 'pprof.pb-c.c'],
-  command: [protoc_c, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+  command: [protoc, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 observe_proto_dep = declare_dependency(
   link_with: static_library('observe_proto', observe_proto, dependencies: protobufc_dep,
     c_args: ['-w']),

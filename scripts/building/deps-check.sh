@@ -5,6 +5,7 @@ set -eu
 has() { # kind, name, least version
     case $1 in
     program) command -v "$2" ;;
+    protoc) command -v protoc || command -v protoc-c ;;
     meson) printf '%s\n' "$3" "$(meson --version)" | sort -C -V ;;
     header) echo "#include <$2>" | ${CC:-cc} ${CPPFLAGS:-} -E - ;;
     library) pkg-config --atleast-version="$3" "$2" ;;

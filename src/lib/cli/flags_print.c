@@ -43,10 +43,10 @@ static void print_default(FILE *to, const struct flag *flag)
     const char *text = flag->initial;
     if (!text[0] || !strcmp(text, "false") || (flag->kind != FLAG_STRING && !strcmp(text, "0")))
         return;
-    const char *form = flag->kind == FLAG_STRING    ? " (default \"%s\")"
-                       : flag->kind == FLAG_STRINGS ? " (default [%s])"
-                                                    : " (default %s)";
-    (void)fprintf(to, form, text);
+    if (flag->kind == FLAG_STRING)
+        (void)fprintf(to, " (default \"%s\")", text);
+    else
+        (void)fprintf(to, flag->kind == FLAG_STRINGS ? " (default [%s])" : " (default %s)", text);
 }
 
 void flags_print(FILE *to, const struct flag_set *sets, unsigned set_count, const char *what)

@@ -107,12 +107,12 @@ static uint64_t random_word(void)
 /* Takes count bytes in lower-case hex, and the dash behind them unless the text ends there. */
 static bool take_hex(struct bytes *text, size_t count, uint8_t *out)
 {
-    static const char digits[16] = "0123456789abcdef";
+    static const char digits[] = "0123456789abcdef";
     if (text->len < 2 * count || (text->len > 2 * count && text->data[2 * count] != '-'))
         return false;
     for (size_t i = 0; i < count; i++) {
-        const char *high = memchr(digits, text->data[2 * i], sizeof(digits));
-        const char *low = memchr(digits, text->data[2 * i + 1], sizeof(digits));
+        const char *high = memchr(digits, text->data[2 * i], sizeof(digits) - 1);
+        const char *low = memchr(digits, text->data[2 * i + 1], sizeof(digits) - 1);
         if (!high || !low)
             return false;
         out[i] = (uint8_t)((high - digits) << 4 | (low - digits));

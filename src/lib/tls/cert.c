@@ -47,9 +47,9 @@ struct tls_text tls_ip_text(struct bytes ip)
 struct tls_text tls_cert_serial_text(const X509 *cert)
 {
     struct tls_text out = {""};
-    const ASN1_INTEGER *serial = X509_get0_serialNumber(cert);
-    for (size_t i = 0; i < (size_t)serial->length && 2 * i + 2 < sizeof(out.text); i++)
-        (void)snprintf(out.text + 2 * i, 3, "%02x", serial->data[i]);
+    struct bytes serial = tls_string_bytes(X509_get0_serialNumber(cert));
+    for (size_t i = 0; i < serial.len && 2 * i + 2 < sizeof(out.text); i++)
+        (void)snprintf(out.text + 2 * i, 3, "%02x", serial.data[i]);
     return out;
 }
 
@@ -87,11 +87,13 @@ void tls_cert_ignore_key_usage(X509 *leaf)
 {
     ASN1_BIT_STRING *usage = X509_get_ext_d2i(leaf, NID_key_usage, NULL, NULL);
     if (usage && !ASN1_BIT_STRING_get_bit(usage, 0)) {
-        X509_EXTENSION *parsed = X509_get_ext(leaf, X509_get_ext_by_NID(leaf, NID_key_usage, -1));
+        /* OpenSSL 4 returns it as const, but a setter would drop the bytes that were signed. */
+        ASN1_OCTET_STRING *parsed = (ASN1_OCTET_STRING *)X509_EXTENSION_get_data(
+            X509_get_ext(leaf, X509_get_ext_by_NID(leaf, NID_key_usage, -1)));
         uint8_t *der = NULL;
         CHECK(ASN1_BIT_STRING_set_bit(usage, 0, 1));
         int len = i2d_ASN1_BIT_STRING(usage, &der);
-        CHECK(len > 0 && ASN1_OCTET_STRING_set(X509_EXTENSION_get_data(parsed), der, len));
+        CHECK(len > 0 && ASN1_OCTET_STRING_set(parsed, der, len));
         OPENSSL_free(der);
     }
     ASN1_BIT_STRING_free(usage);
@@ -121,10 +123,11 @@ unsigned tls_cert_list_hosts(const X509 *cert, struct tls_reason *out)
         int type;
         const ASN1_STRING *name = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, i), &type);
         if (type == GEN_DNS)
-            tls_reason_add(out, "%s%.*s", count++ ? ", " : "", name->length, name->data);
+            tls_reason_add(out, "%s%.*s", count++ ? ", " : "", ASN1_STRING_length(name),
+                           ASN1_STRING_get0_data(name));
         else if (type == GEN_IPADD)
             tls_reason_add(out, "%s%s", count++ ? ", " : "",
-                           tls_ip_text(bytes_of(name->data, (size_t)name->length)).text);
+                           tls_ip_text(tls_string_bytes(name)).text);
     }
     GENERAL_NAMES_free(names);
     return count;

@@ -144,12 +144,11 @@ static const char *check_extensions(const X509 *cert)
     if (X509_get_ext_count(cert) > EXTENSIONS_MAX)
         return "malformed extensions: there are too many";
     for (int i = 0; i < X509_get_ext_count(cert); i++) {
-        X509_EXTENSION *extension = X509_get_ext(cert, i);
-        const ASN1_OBJECT *kind = X509_EXTENSION_get_object(extension);
+        const ASN1_OBJECT *kind = X509_EXTENSION_get_object(X509_get_ext(cert, i));
         int nid = OBJ_obj2nid(kind);
         if (X509_get_ext_by_OBJ(cert, kind, i) >= 0)
             return "certificate contains duplicate extension";
-        if (X509_EXTENSION_get_critical(extension) &&
+        if (X509_EXTENSION_get_critical(X509_get_ext(cert, i)) &&
             (nid == NID_subject_key_identifier || nid == NID_authority_key_identifier ||
              nid == NID_info_access))
             return "key identifier or authority info access incorrectly marked critical";

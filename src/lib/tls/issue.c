@@ -168,15 +168,19 @@ static bool set_serial(X509 *cert)
 /* -1: another tool has chosen the serial number. */
 static int renewals_of(const ASN1_INTEGER *serial)
 {
-    if (serial->length != SERIAL_BYTES || serial->data[0] != SERIAL_MARK)
+    struct bytes number = tls_string_bytes(serial);
+    if (number.len != SERIAL_BYTES || number.data[0] != SERIAL_MARK)
         return -1;
-    return serial->data[SERIAL_BYTES - 2] << 8 | serial->data[SERIAL_BYTES - 1];
+    return number.data[SERIAL_BYTES - 2] << 8 | number.data[SERIAL_BYTES - 1];
 }
 
 static void set_renewals(ASN1_INTEGER *serial, int count)
 {
-    serial->data[SERIAL_BYTES - 2] = (uint8_t)(count >> 8);
-    serial->data[SERIAL_BYTES - 1] = (uint8_t)count;
+    uint8_t number[SERIAL_BYTES];
+    memcpy(number, ASN1_STRING_get0_data(serial), SERIAL_BYTES - 2);
+    number[SERIAL_BYTES - 2] = (uint8_t)(count >> 8);
+    number[SERIAL_BYTES - 1] = (uint8_t)count;
+    CHECK(ASN1_STRING_set(serial, number, SERIAL_BYTES));
 }
 
 static bool set_next_serial(X509 *cert)
@@ -199,13 +203,22 @@ static bool date_and_sign(X509 *cert, uint64_t days, EVP_PKEY *key)
            X509_sign(cert, key, NULL) > 0;
 }
 
+static bool set_subject(X509 *cert, const char *name)
+{
+    X509_NAME *subject = X509_NAME_new();
+    bool is_set = subject &&
+                  X509_NAME_add_entry_by_txt(subject, name ? "CN" : "O", MBSTRING_UTF8,
+                                             (const uint8_t *)(name ? name : "etcd"), -1, -1, 0) &&
+                  X509_set_subject_name(cert, subject);
+    X509_NAME_free(subject);
+    return is_set;
+}
+
 static bool fill(X509 *cert, EVP_PKEY *key, const struct tls_order *order)
 {
     X509 *issuer = order->issuer ? sk_X509_value(order->issuer->certs, 0) : cert;
-    const char *name = order->common_name;
     return X509_set_version(cert, X509_VERSION_3) && set_serial(cert) &&
-           X509_NAME_add_entry_by_txt(X509_get_subject_name(cert), name ? "CN" : "O", MBSTRING_UTF8,
-                                      (const uint8_t *)(name ? name : "etcd"), -1, -1, 0) &&
+           set_subject(cert, order->common_name) &&
            X509_set_issuer_name(cert, X509_get_subject_name(issuer)) &&
            X509_set_pubkey(cert, key) && add_role(cert, issuer, order->role) &&
            add_extension(cert, issuer, NID_subject_key_identifier, "hash") &&

@@ -144,14 +144,13 @@ int tls_verify(const struct tls_rules *rules, STACK_OF(X509) * shown, STACK_OF(X
 
 /* ---- The client's address ---------------------------------------------------------------- */
 
-/* NULL: the entry is no DNS name, or hides something behind a NUL. */
-static const char *dns_name(const GENERAL_NAMES *names, int index)
+/* Empty if the entry is no DNS name, or hides something behind a NUL. */
+static struct bytes dns_name(const GENERAL_NAMES *names, int index)
 {
     int type;
-    const ASN1_STRING *name = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, index), &type);
-    if (type != GEN_DNS || name->length == 0 || memchr(name->data, 0, (size_t)name->length))
-        return NULL;
-    return (const char *)name->data; /* the decoder has put a NUL behind it */
+    const ASN1_STRING *value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, index), &type);
+    struct bytes name = type == GEN_DNS ? tls_string_bytes(value) : BYTES_LIT("");
+    return name.len && memchr(name.data, 0, name.len) ? BYTES_LIT("") : name;
 }
 
 err tls_verify_address(X509 *leaf, const struct io_address *from, struct buf *dns_names,
@@ -163,9 +162,10 @@ err tls_verify_address(X509 *leaf, const struct io_address *from, struct buf *dn
         return OK;
     GENERAL_NAMES *names = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
-        const char *name = dns_name(names, i);
-        if (name && err_ok(buf_append(dns_names, bytes_of(name, strlen(name) + 1))))
-            tls_reason_add(&quoted, "%s\"%s\"", quoted.text[0] ? " " : "", name);
+        struct bytes name = dns_name(names, i);
+        if (name.len && err_ok(buf_printf(dns_names, "%.*s%c", (int)name.len, name.data, '\0')))
+            tls_reason_add(&quoted, "%s\"%.*s\"", quoted.text[0] ? " " : "", (int)name.len,
+                           name.data);
     }
     GENERAL_NAMES_free(names);
     if (!quoted.text[0])
