@@ -4,6 +4,7 @@
 #include "base/seed.h"
 #include "offline/export.h"
 #include "offline/restore.h"
+#include "tls/providers.h"
 
 #define O struct v2_backup_options
 const struct flag v2_backup_flags[] = {
@@ -30,6 +31,8 @@ int v2_run_backup(struct v2 *self, const void *opaque, struct strings args)
     const char *reason = NULL;
     if (args.count || !options->data_dir[0] || !options->backup_dir[0])
         return v2_error(V2_BAD_ARGS, "backup takes --data-dir and --backup-dir");
+    if (tls_providers_check(&reason).code)
+        return v2_error(V2_BAD_ARGS, "%s", reason);
     const struct export_options from = {.data_dir = options->data_dir, .wal_dir = options->wal_dir};
     const struct restore_options to = {.member = &from,
                                        .name = "default",

@@ -14,6 +14,7 @@
 #include "server/member.h"
 #include "server/process_exit.h"
 #include "server/supervisor.h"
+#include "tls/providers.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -151,7 +152,8 @@ int main(int argc, char **argv)
     enum config_outcome outcome = config_load(&config, argc - 1, argv + 1, environ, &reason);
     if (outcome == CONFIG_REFUSED)
         reason = service_locate_reason(&config, reason);
-    else if (outcome == CONFIG_GO && service_check_start(&config, &reason).code)
+    else if (outcome == CONFIG_GO &&
+             (tls_providers_check(&reason).code || service_check_start(&config, &reason).code))
         outcome = CONFIG_REFUSED;
     int code = 0;
     if (outcome == CONFIG_HELP) {

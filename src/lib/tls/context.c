@@ -13,6 +13,7 @@
 #include "tls/form.h"
 #include "tls/late_clients.h"
 #include "tls/protocol.h"
+#include "tls/providers.h"
 #include "tls/reason.h"
 #include "tls/summary.h"
 #include "tls/system.h"
@@ -544,6 +545,9 @@ static void keep_settings(struct tls_context *self, const struct tls_settings *s
 static err open_library(struct tls_context *self, const struct tls_settings *settings,
                         SSL_CTX **ctx, struct tls_reason *ret_reason)
 {
+    const char *why = NULL;
+    if (tls_providers_check(&why).code)
+        return TLS_REFUSE(ret_reason, "%s", why);
     *ctx = SSL_CTX_new(TLS_method());
     if (!*ctx)
         return TLS_REFUSE(ret_reason, "OpenSSL cannot start: %s", tls_library_error());

@@ -14,6 +14,7 @@ tls_src = files(
   'name_check.c',
   'path.c',
   'protocol.c',
+  'providers.c',
   'reason.c',
   'socket.c',
   'system.c',

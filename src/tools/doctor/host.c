@@ -11,6 +11,7 @@
 #include "server/life_settings.h"
 #include "server/member_chart.h"
 #include "tls/files.h"
+#include "tls/providers.h"
 
 #include <errno.h>
 #include <ftw.h>
@@ -212,6 +213,10 @@ static bool load_config(struct host *self, const struct host_options *options)
         config_load(config, options->argc, options->argv, options->environment, &reason);
     if (outcome != CONFIG_GO) {
         host_refuse(self, service_locate_reason(config, reason));
+        return false;
+    }
+    if (tls_providers_check(&reason).code) {
+        host_refuse(self, reason);
         return false;
     }
     struct life_settings AUTO(life_settings_done) life = {0};

@@ -5,6 +5,7 @@
 #include "io/file.h"
 #include "revlog/revision_key.h"
 #include "state/snapshot_load.h"
+#include "tls/providers.h"
 
 #include <errno.h>
 #include <openssl/evp.h>
@@ -122,6 +123,7 @@ err snapshot_file_verify(const struct snapshot_file *self, struct arena *arena,
         *ret_reason = "snapshot missing hash but --skip-hash-check=false";
         return ERR_MISMATCH;
     }
+    TRY(tls_providers_check(ret_reason));
     if (!EVP_Digest(self->map, self->bytes, digest, NULL, EVP_sha256(), NULL))
         return ERR_IO;
     if (memcmp(digest, want, sizeof(digest)) != 0) {

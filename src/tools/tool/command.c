@@ -1,6 +1,7 @@
 #include "tool/command.h"
 
 #include "base/check.h"
+#include "tls/providers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -249,6 +250,9 @@ static int run(struct ctl *ctl, const struct command *self, const void *options,
         return ctl_fail(CTL_ERROR, "%s %s%s%s is not supported yet", root->name,
                         group ? group->name : "", group ? " " : "", self->name);
     }
+    const char *why = NULL;
+    if (self->hashes && tls_providers_check(&why).code)
+        return ctl_fail(CTL_ERROR, "%s", why);
     if (!self->offline)
         ctl_environment(ctl);
     int code = self->offline ? CTL_OK : ctl_check(ctl);

@@ -36,6 +36,7 @@ struct command {
      * the older one, as it did before. */
     bool yields;
     bool offline; /* asks no server: the environment is not looked at */
+    bool hashes;  /* cannot work without the digests of tls/providers.h */
 };
 
 #define COUNT(array) (unsigned)(sizeof(array) / sizeof((array)[0]))

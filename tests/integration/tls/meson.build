@@ -11,6 +11,7 @@ process_tests += [
   ['tls-expiry', 'ordinary', [files('expiry_test.py'), etcd_exe]],
   ['tls-habits', 'ordinary', [files('habits_test.py'), etcd_exe, 'pings_without_calls', 'uploads_that_expire',
     'keepalive_behind_a_full_socket', 'json_on_a_quiet_thread', 'requests_that_wait_for_their_client'], {'fronts': 32}],
+  ['tls-providers', 'ordinary', [files('providers_test.py'), etcd_exe]],
   ['tls-reloading', 'ordinary', [files('reloading_test.py'), etcd_exe], {'fronts': 4}],
   ['tls-settings', 'ordinary', [files('settings_test.py'), etcd_exe], {'fronts': 0}],
   ['tls-surroundings', 'ordinary', [files('surroundings_test.py'), etcd_exe]],
