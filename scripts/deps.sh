@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs what building needs, on Debian 12 and 13, Ubuntu 24.04 and Fedora. It names the packages
+# Installs what building needs, on any release of Debian, Ubuntu and Fedora. It names the packages
 # first, removes none, and enables or starts no service. What is there already is left alone, so a
 # second run needs neither root nor a network. On another system it only says what is missing.
 #
@@ -23,19 +23,26 @@ cd "$(dirname "$0")/.."
 system=$([ ! -r /etc/os-release ] || { . /etc/os-release && echo "${ID:-} ${VERSION_ID:-}"; })
 [ "${1:-}" != --list ] || system="debian ${2:?--list needs 12 or 13}"
 
+# Another release is tried with the same names, and deps-check.sh then judges what came of it.
+case $system in
+"debian 12" | "debian 13" | "ubuntu 24.04" | "fedora "*) known=true ;;
+*) known=false ;;
+esac
+
 essential="" full="" lint="" static="" arm64="" release=""
 case $system in
-"debian 12" | "debian 13" | "ubuntu 24.04")
+"debian "* | "ubuntu "*)
     manager=apt
     build="dpkg-dev $(awk '!/^#/ { print $4 }' scripts/building/packages.txt)"
-    # The others have no such library; scripts/building/llhttp.sh takes its sources instead.
+    # The others may have no such library; scripts/building/llhttp.sh then takes its sources.
     [ "$system" = "debian 13" ] || build=$(echo "$build" | grep -v llhttp)
     essential="libcmocka-dev python3 python3-etcd3 python3-grpcio python3-cryptography
         openssl nghttp2-client curl git rpm iproute2 procps"
     full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core python3-yaml
         chromium chromium-driver python3-selenium etcd-client etcd-server"
     lint="libcmocka-dev python3-pip mypy shellcheck jq ansible-core"
-    [ "$system" = "debian 13" ] || lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"
+    ! $known || [ "$system" = "debian 13" ] ||
+        lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"
     static="ca-certificates rpm cmake make perl"
     arm64="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
     release="prometheus patroni postgresql python3-etcd buildah apt-utils gnupg zsh fish debootstrap
@@ -62,6 +69,11 @@ as_root() {
     fi
 }
 
+failed() {
+    ! $known || exit 1
+    echo "deps.sh: that failed on $system, which this script does not know; going on" >&2
+}
+
 is_installed() {
     case $manager in
     apt) dpkg-query -W -f '${db:Status-Status}\n' "$1" 2>/dev/null | grep -qx installed ;;
@@ -77,7 +89,7 @@ install() {
     [ -n "$missing" ] || return 0
     echo "deps.sh: installing with $manager:$missing"
     case $manager in
-    apt) as_root scripts/building/apt-install.sh $missing ;;
+    apt) (as_root scripts/building/apt-install.sh $missing) || failed ;;
     dnf) as_root dnf install -y -q --setopt=install_weak_deps=False $missing ;;
     esac
 }
@@ -99,7 +111,10 @@ case ${1:-} in
 "")
     # A machine that can build needs no packages: it may have pip's Meson, or libcurl with GnuTLS.
     # Making a Debian package also takes dpkg-dev.
-    ! scripts/building/deps-check.sh 2>/dev/null || build=$(echo "$build" | grep -o dpkg-dev || :)
+    if scripts/building/deps-check.sh 2>/dev/null; then
+        $known || exit 0
+        build=$(echo "$build" | grep -o dpkg-dev || :)
+    fi
     install $build
     ;;
 --essential) install $build $essential ;;
@@ -130,11 +145,16 @@ esac
 [ "$manager" = apt ] || exec scripts/building/deps-check.sh
 
 llhttp=scripts/building/llhttp.sh
-if ! pkg-config --atleast-version=9.2.1 libllhttp && ! $llhttp >/dev/null; then
+has_llhttp() {
+    pkg-config --atleast-version=9.2.1 libllhttp || $llhttp >/dev/null
+}
+$known || has_llhttp || install libllhttp-dev
+if ! has_llhttp; then
     echo "deps.sh: unpacking into .deps/llhttp: node-llhttp"
     # The first try fails if there are no package lists yet.
-    $llhttp --fetch >/dev/null 2>&1 || { as_root apt-get update -qq && $llhttp --fetch >/dev/null; }
+    $llhttp --fetch >/dev/null 2>&1 || (as_root apt-get update -qq && $llhttp --fetch >/dev/null) || failed
 fi
+$known || scripts/building/deps-check.sh
 
 case ${1:-} in
 --lint | --test | --release | --long)

@@ -73,6 +73,24 @@ def a_strange_system_is_told_what_to_install(work):
     assert "libssl 3.0 or later" in said and " openssl-devel" in said and "meson" not in said, said
 
 
+def an_unknown_release_is_tried(work):
+    """Stand-ins say that no package is installed, and note what is asked for."""
+    if os.geteuid() != 0 or run("unshare", "--mount", "true", status=None).returncode:
+        skip_part("deps.sh on another system: no mount namespace")
+        return
+    scripts = shutil.copytree(ROOT / "scripts", work / "unknown/scripts")
+    (scripts / "building/apt-install.sh").write_text('#!/bin/sh\necho "asked for $*"; exit 100\n')
+    (scripts / "building/llhttp.sh").write_text('#!/bin/sh\n[ "$1" = --fetch ]\n')
+    (scripts / "dpkg-query").symlink_to("/bin/false")
+    for release in "ID=ubuntu\nVERSION_ID=26.04\n", "ID=debian\n":
+        (work / "os-release").write_text(release)
+        done = run("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/os-release && PATH=$1:$PATH deps.sh',
+                   work / "os-release", scripts, status=1,
+                   environment={"PKG_CONFIG_LIBDIR": "/nonexistent", "PKG_CONFIG_PATH": ""})
+        assert " libssl-dev " in done.stdout and "asked for libllhttp-dev" in done.stdout, done
+        assert "libssl 3.0 or later" in done.stderr, "what apt could not install is named"
+
+
 def a_package_script_has_its_build_folder_to_itself(work):
     """Two runs of Ninja in one folder spoil each other's files."""
     build = work / "build"
@@ -87,4 +105,5 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-sources-") as folder:
         versions_order_packages(Path(folder))
         a_strange_system_is_told_what_to_install(Path(folder))
+        an_unknown_release_is_tried(Path(folder))
         a_package_script_has_its_build_folder_to_itself(Path(folder))
