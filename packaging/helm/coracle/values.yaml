@@ -135,8 +135,12 @@ monitoring:
 disruptionBudget: true
 
 # For each label of nodes: DoNotSchedule or ScheduleAnyway, if the members cannot be spread evenly.
+# If all say DoNotSchedule, topology.kubernetes.io/zone defaults to ScheduleAnyway.
 spread:
   kubernetes.io/hostname: DoNotSchedule
+
+# true: a member waits for a node that has no other member, for example during a drain.
+onePerNode: false
 
 # Only for the members: a rule that keeps them apart would leave no node for the other Pods.
 affinity: {}

@@ -7,6 +7,7 @@ process_tests += [
   ['kubernetes-helm', 'release', [files('helm_test.py'), build_root], kubernetes_node],
   ['kubernetes-helm-states', 'release', [files('helm_states_test.py'), build_root], {'build': 'plain', 'timeout': 900}],
   ['kubernetes-helm-chaos', 'release', [files('helm_chaos_test.py'), build_root], kubernetes_node],
+  ['kubernetes-placement', 'release', [files('placement_test.py'), etcd_exe]],
   ['kubernetes-faults', 'release', [files('control_plane_test.py'), etcd_exe, '3000']],
   ['kubernetes-moving-3.6', 'release', [files('control_plane_test.py'), etcd_exe, '3000', '3.6']],
   ['kubernetes-moving-3.7', 'release', [files('control_plane_test.py'), etcd_exe, '300', '3.7']],

@@ -48,8 +48,8 @@ class ControlPlane(Cluster):
         for node in self.members:
             node.configure(settings, self.first)
 
-    def start_kubernetes(self):
+    def start_kubernetes(self, controllers=CONTROLLERS):
         self.first.start_other("kube-apiserver")
         self.first.wait_other("kube-apiserver")
-        for name in CONTROLLERS:
+        for name in controllers:
             self.first.start_other(name)

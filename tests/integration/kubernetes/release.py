@@ -81,6 +81,7 @@ class Release:
         self.path = f"/api/v1/namespaces/{namespace}/"
         # The static programs may be of another commit than the chart, and two cores hold few requests of 200m.
         self.values = values | {"image": {"tag": os.environ["IMAGE_TAG"]}, "resources": {"requests": {"cpu": "20m"}}}
+        self.values.pop("onePerNode", None)  # of the manual's example
         self.env = {"KUBECONFIG": str(self.work / "kubeconfig")}
         if helm == 4:
             self.env["PATH"] = os.environ["HELM_4"] + ":" + os.environ["PATH"]

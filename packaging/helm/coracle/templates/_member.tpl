@@ -85,24 +85,43 @@ initContainers:
       {{- end }}
 {{- end }}
 
+{{- define "coracle.placement" }}
+{{- $members := dict "matchLabels" (dict "app.kubernetes.io/name" (include "coracle.app" .)) }}
+{{- $affinity := deepCopy (.Values.affinity | default dict) }}
+{{- if .Values.onePerNode }}
+  {{- $apart := $affinity.podAntiAffinity | default dict }}
+  {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+  {{- $rules := append (get $apart $required | default list) (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $members) }}
+  {{- $_ := set $affinity "podAntiAffinity" (set $apart $required $rules) }}
+{{- end }}
+{{- with $affinity }}
+affinity: {{ toJson . }}
+{{- end }}
+{{- /*
+Any constraint turns off the scheduler's own preference for other zones, so this adds one. The user's preferences get
+no such addition, because the scheduler ignores them all on a node that lacks the label of one.
+*/}}
+{{- $spread := deepCopy (.Values.spread | default dict) }}
+{{- if values $spread | compact | uniq | join "," | eq "DoNotSchedule" }}
+  {{- $spread = merge $spread (dict "topology.kubernetes.io/zone" "ScheduleAnyway") }}
+{{- end }}
+topologySpreadConstraints:
+  {{- range $key, $otherwise := $spread }}
+  {{- if $otherwise }}
+  - topologyKey: {{ $key }}
+    maxSkew: 1
+    whenUnsatisfiable: {{ $otherwise }}
+    nodeTaintsPolicy: Honor
+    labelSelector: {{ toJson $members }}
+  {{- end }}
+  {{- end }}
+{{- end }}
+
 {{/* Nothing here depends on `replicas`, so scaling restarts no member. */}}
 {{- define "coracle.memberPod" -}}
 {{ include "coracle.pod" (list . "") }}
-  {{- with .Values.affinity }}
-  affinity: {{ toJson . }}
-  {{- end }}
+  {{- include "coracle.placement" . | indent 2 }}
   terminationGracePeriodSeconds: 90
-  topologySpreadConstraints:
-    {{- range $key, $otherwise := .Values.spread }}
-    {{- if $otherwise }}
-    - topologyKey: {{ $key }}
-      maxSkew: 1
-      whenUnsatisfiable: {{ $otherwise }}
-      nodeTaintsPolicy: Honor
-      labelSelector:
-        matchLabels: {app.kubernetes.io/name: {{ include "coracle.app" $ }}}
-    {{- end }}
-    {{- end }}
   containers:
     - name: etcd
       {{- include "coracle.container" . | nindent 6 }}
