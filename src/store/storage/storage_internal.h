@@ -229,6 +229,7 @@ MUST err store_dir_remove(const struct io_fs *fs, int parent, const char *name);
 /* store_metrics.c */
 void store_note_commit(uint64_t took_ns);
 void store_note_write(uint64_t took_ns);
+void store_note_free_space(uint64_t bytes);
 
 /* store_reply.c */
 __attribute__((noreturn)) void store_fatal(struct storage_store *self, const char *what,
