@@ -91,6 +91,7 @@ etcdutl_exe = executable('etcdutl', files(
   'etcdutl/cmd_defrag.c',
   'etcdutl/cmd_export.c',
   'etcdutl/cmd_hashkv.c',
+  'etcdutl/cmd_identity.c',
   'etcdutl/cmd_migrate.c',
   'etcdutl/cmd_salvage.c',
   'etcdutl/cmd_version.c',

@@ -118,6 +118,17 @@ static const struct command commands[] = {
      .run = etcdutl_run_hashkv,
      .offline = true},
     COMMAND_HELP,
+    {.name = "identity",
+     .use = "identity --data-dir {data dir} [flags]",
+     .brief = "Prints which cluster and member a data directory holds",
+     .more = "It prints the cluster ID, the history ID (0 if unknown), the commit index, the "
+             "member ID\n"
+             "and the number of voters (0 if the log does not list this member as one).",
+     .group = GROUP_UTILITY,
+     .flags = identity_flags,
+     .options_bytes = sizeof(struct data_dir_options),
+     .run = etcdutl_run_identity,
+     .offline = true},
     {.name = "migrate",
      .use = "migrate --data-dir {data dir} --target-version {X.Y} [flags]",
      .brief = "Sets the storage version of a data directory of etcd",

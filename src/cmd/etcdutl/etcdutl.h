@@ -30,6 +30,8 @@ struct data_dir_options {
 };
 extern const struct flag export_flags[];
 int etcdutl_run_export(struct ctl *ctl, const void *options, struct strings args);
+extern const struct flag identity_flags[];
+int etcdutl_run_identity(struct ctl *ctl, const void *options, struct strings args);
 extern const struct flag salvage_flags[];
 int etcdutl_run_salvage(struct ctl *ctl, const void *options, struct strings args);
 

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/chronicle.h"
-#include "raft/codec.h"
+#include "datadir/log_replay.h"
 #include "raft/conf_codec.h"
 #include "raft/confchange.h"
 #include "storage/origin_mark.h"
@@ -14,43 +14,11 @@ static const char *const default_urls[] = {"http://localhost:2380", "http://loca
 
 /* ── Who the members are ────────────────────────────────────────────────────────────────────── */
 
-static err apply_entry(const struct raft_entry *entry, struct raft_conf_state *conf)
-{
-    struct raft_conf_change change;
-    if (entry->type == RAFT_ENTRY_NORMAL)
-        return OK;
-    TRY(raft_conf_change_decode(entry->type, entry->data, &change));
-    struct raft_conf_state next;
-    /* Counting a change that the state refused is harmless: it only causes an extra removal. */
-    if (raft_conf_apply(conf, &change, &next) == RAFT_CONF_FINE)
-        *conf = next;
-    return OK;
-}
-
-/* Computes the configuration at the end of the log. */
+/* Counting a change that the state refused is harmless: it only causes an extra removal. */
 static err effective_conf(struct boot *self, struct raft_conf_state *ret_conf)
 {
-    struct raft_entry entries[64];
-    struct raft_conf_state conf = {0};
-    uint64_t at = self->start.applied_index + 1, last = self->log_recovery.last_index;
-    struct bytes stored = self->store.recovery.frame.conf_state;
-    if (stored.len)
-        TRY(raft_codec_conf_state_decode(stored, &conf));
-    if (raft_conf_check(&conf) != RAFT_CONF_FINE)
-        return ERR_CORRUPT;
-    while (at <= last) {
-        size_t count;
-        TRY(wal_log_entries(self->log, at, last + 1, (uint64_t)16 << 20,
-                            sizeof(entries) / sizeof(entries[0]), entries, &count));
-        err e = OK;
-        for (size_t i = 0; i < count && err_ok(e); i++)
-            e = apply_entry(&entries[i], &conf);
-        raft_entries_unref(entries, count);
-        TRY(e);
-        at += count;
-    }
-    *ret_conf = conf;
-    return OK;
+    return log_replay_conf(self->log, self->start.applied_index,
+                           self->store.recovery.frame.conf_state, ret_conf);
 }
 
 err force_new_finds_other_voters(struct boot *self, bool *ret_found)

@@ -1,6 +1,8 @@
 #include "datadir/log_replay.h"
 
+#include "raft/codec.h"
 #include "raft/conf_codec.h"
+#include "raft/confchange.h"
 
 #include <limits.h>
 
@@ -112,5 +114,42 @@ err log_replay_members(struct wal_log *log, struct membership **ret_members)
         raft_entries_unref(&entry, count);
     }
     *ret_members = members;
+    return OK;
+}
+
+static err change_conf(const struct raft_entry *entry, struct raft_conf_state *conf)
+{
+    struct raft_conf_change change;
+    if (entry->type == RAFT_ENTRY_NORMAL)
+        return OK;
+    TRY(raft_conf_change_decode(entry->type, entry->data, &change));
+    struct raft_conf_state next;
+    if (raft_conf_apply(conf, &change, &next) == RAFT_CONF_FINE)
+        *conf = next;
+    return OK;
+}
+
+err log_replay_conf(struct wal_log *log, uint64_t index, struct bytes stored,
+                    struct raft_conf_state *ret_conf)
+{
+    struct raft_entry entries[64];
+    struct raft_conf_state conf = {0};
+    uint64_t at = index + 1, last = wal_log_last_index(log);
+    if (stored.len)
+        TRY(raft_codec_conf_state_decode(stored, &conf));
+    if (raft_conf_check(&conf) != RAFT_CONF_FINE)
+        return ERR_CORRUPT;
+    while (at <= last) {
+        size_t count;
+        TRY(wal_log_entries(log, at, last + 1, (uint64_t)16 << 20,
+                            sizeof(entries) / sizeof(entries[0]), entries, &count));
+        err e = OK;
+        for (size_t i = 0; i < count && err_ok(e); i++)
+            e = change_conf(&entries[i], &conf);
+        raft_entries_unref(entries, count);
+        TRY(e);
+        at += count;
+    }
+    *ret_conf = conf;
     return OK;
 }

@@ -23,5 +23,9 @@ MUST err log_replay_apply(const struct raft_entry *entry, enum log_replay_scope 
 /* The members that the log's entries have added and not removed. Only the founders have names.
  * The caller owns the result. Fails: as wal_log_entries. */
 MUST err log_replay_members(struct wal_log *log, struct membership **ret_members);
+/* Raft's configuration at the end of the log, from the one that was stored at `index`. It includes
+ * changes that are not committed, or that the state refuses. Fails: as wal_log_entries. */
+MUST err log_replay_conf(struct wal_log *log, uint64_t index, struct bytes stored,
+                         struct raft_conf_state *ret_conf);
 /* Raft's configuration for these members. */
 struct raft_conf_state conf_state_of_members(const struct membership *members);

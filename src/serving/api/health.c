@@ -1,5 +1,5 @@
-/* /health, /livez and /readyz. A check that reads does what a client's read would do: a barrier
- * for the linearizable one, the view for the serializable one. */
+/* /health, /livez, /readyz and /identity. A check that reads does what a client's read would do: a
+ * barrier for the linearizable one, the view for the serializable one. */
 #include "api/maintenance.h"
 #include "api/services.h"
 #include "base/check.h"
@@ -10,6 +10,7 @@
 #include "state/alarms.h"
 #include "wire/encode.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -322,6 +323,44 @@ static void health_serve(struct request *request, struct bytes request_body)
         checks_answer(request, self, OK);
 }
 
+/* ── /identity ──────────────────────────────────────────────────────────────────────────────── */
+
+static err put_identity(struct buf *body, const struct replica_view *view)
+{
+    const struct member *own = membership_find(view->members, view->member_id);
+    TRY(buf_printf(body,
+                   "cluster=%" PRIx64 " history=%" PRIx64 " index=%" PRIu64 " member=%" PRIx64,
+                   view->cluster_id, view->history_id, view->applied_index, view->member_id));
+    for (size_t i = 0; own && i < own->client_urls.count; i++)
+        TRY(buf_printf(body, " url=%s", own->client_urls.items[i]));
+    return buf_append(body, BYTES_LIT("\n"));
+}
+
+static void identity_answer(struct request *request, err barrier)
+{
+    const struct replica_view *view = front_view(request->front);
+    struct buf body;
+    buf_init(&body, 0);
+    err e = barrier.code ? buf_printf(&body, "%s\n", barrier_failure(view, barrier))
+                         : put_identity(&body, view);
+    CHECK(err_ok(e));
+    respond(request, barrier.code ? 503 : 200, "text/plain; charset=utf-8", &body);
+}
+
+static void identity_after_barrier(struct request *request, const struct replica_reply *reply)
+{
+    identity_answer(request, reply->result.error);
+}
+
+/* Only a member with a quorum answers, so its index includes all that its cluster has committed. */
+static void identity_serve(struct request *request, struct bytes request_body)
+{
+    if (front_view(request->front)->leader_id)
+        front_read_barrier(request->front, request, identity_after_barrier);
+    else
+        identity_answer(request, ERR_NO_LEADER);
+}
+
 /* ── grpc.health.v1 ─────────────────────────────────────────────────────────────────────────── */
 
 static Grpc__Health__V1__HealthCheckResponse status_of(struct front *front)
@@ -422,6 +461,11 @@ static void health_list(struct request *request, const ProtobufCMessage *message
 static const struct page pages[] = {
     {.path = "/health",
      .serve = health_serve,
+     .rule = AUTH_RULE_OPEN,
+     .allow = "GET",
+     .on_metrics = true},
+    {.path = "/identity",
+     .serve = identity_serve,
      .rule = AUTH_RULE_OPEN,
      .allow = "GET",
      .on_metrics = true},

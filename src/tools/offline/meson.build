@@ -3,6 +3,7 @@ offline_deps = [datadir_dep, v2_dep]
 offline_src = files(
   'export.c',
   'files.c',
+  'identity.c',
   'owner.c',
   'restore.c',
   'rewrite.c',

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What well-known start scripts look at: the file member/snap/db, and lines of the log.
+"""What well-known start scripts look at: the file member/snap/db, the identity, and lines of the log.
 
     start_scripts_test.py ETCD DISK_FAULT [CASE...]
 """
@@ -13,7 +13,7 @@ from pathlib import Path
 
 from harness import foreign
 from harness.client import Client, wait_leader
-from harness.cluster import Cluster, debian_etcdctl
+from harness.cluster import Cluster, debian_etcdctl, http_get
 from harness.faults import FAILS, KILLS_BEFORE, KILLS_BEHIND, Orders
 from harness.membership import add, new_member, remove
 from harness.programs import etcdctl, run
@@ -158,8 +158,43 @@ def a_replaced_member_says_so():
         assert old.log_lines(REMOVED, since=since) and not old.log_lines(CONNECTED, since=since)
 
 
+def directory_and_page_tell_the_identity():
+    def fields(text):
+        return dict(word.split("=") for word in text.split())
+
+    def stored(member):
+        return fields(run(ETCDUTL, "identity", "--data-dir", member.dir).stdout)
+
+    def page(member):
+        return http_get(f"http://{member.client}/identity", 20)
+
+    with Cluster(ETCD, 2, flags=FAST + ["--snapshot-count=2"]) as cluster:
+        first, second = cluster.members
+        for key in b"a", b"b", b"c":
+            put(second, key)
+        wait_for(lambda: stored(second)["history"] != "0", "a history ID")
+        before = stored(second)
+        served = fields(wait_for(lambda: (answer := page(first))[0] == 200 and answer[1], "a quorum"))
+        assert (served["cluster"], served["history"], served["url"]) == (before["cluster"], before["history"], "http://" + first.client)
+        assert int(served["index"]) >= int(before["index"]) > 0 and served["member"] == stored(first)["member"] != before["member"]
+        second.stop()
+        assert page(first)[0] == 503
+        shutil.rmtree(Path(second.dir, "member/store"))
+        assert stored(second) | {"index": before["index"]} == before | {"history": "0", "voters": "2"}
+
+        first.stop()
+        first.flags = ["--force-new-cluster"]
+        first.start().wait_healthy()
+        wait_for(lambda: stored(first)["history"] not in ("0", before["history"]), "another history ID")
+        assert (stored(first)["cluster"], stored(first)["voters"]) == (before["cluster"], "1")
+        next(Path(second.dir).glob("member/wal/*.wal")).write_bytes(b"damaged" * 100)
+        for folder in second.dir, cluster.dir:
+            assert "cannot read" in run(ETCDUTL, "identity", "--data-dir", folder, status=1).stderr
+
+
 if __name__ == "__main__":
     run_cases([no_tool_takes_the_placeholder_for_data, a_restore_leaves_the_placeholder,
-               the_name_is_never_missing_in_a_takeover, a_member_of_another_cluster_says_so, a_replaced_member_says_so],
+               the_name_is_never_missing_in_a_takeover, a_member_of_another_cluster_says_so, a_replaced_member_says_so,
+               directory_and_page_tell_the_identity],
               only=sys.argv[3:], at_once=3)
     leave()
