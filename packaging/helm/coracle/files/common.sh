@@ -23,6 +23,7 @@ list_members() {
         s|^(\w+), (\w+), [^,]*, $SCHEME://$CLUSTER-([0-9]+)\.$CLUSTER:2380,.* |\3 \1 \2 |p" | sort -rn)
 }
 
+look_up() { nslookup "$1.$(grep -o "$NAMESPACE\.svc\.[^ ]*" /etc/resolv.conf | head -n 1)" 2>/dev/null; }
 count_voters() { echo "$members" | grep -c ' started voter' || :; }
 last_error() { tail -n 1 /dev/shm/error 2>/dev/null || :; }
 

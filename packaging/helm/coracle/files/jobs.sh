@@ -25,9 +25,7 @@ remove_surplus_members() {
     fail "cannot scale down: the members that stay must be healthy"
 }
 
-addresses_of() {
-    nslookup "$1.$(grep -o "$NAMESPACE\.svc\.[^ ]*" /etc/resolv.conf | head -n 1)" 2>/dev/null | sed -n '/^Name:/,$ s/^Address: //p'
-}
+addresses_of() { look_up "$1" | sed -n '/^Name:/,$ s/^Address: //p'; }
 
 is_updated() {
     address=$(addresses_of "$CLUSTER-$1.$CLUSTER")

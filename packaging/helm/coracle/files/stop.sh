@@ -2,6 +2,8 @@
 # A rollout ignores the disruption budget, and goes on while an earlier Pod is down. So a member
 # that the quorum needs uses its grace period to wait for that Pod.
 while list_members && [ "$(count_voters)" -ge 3 ] && ! etcdctl member can-stop "$ETCD_NAME"; do
+    # After an uninstall the Service is gone, and no Pod will come back.
+    ! look_up "$CLUSTER" | grep -q "\.svc\..*NXDOMAIN" || break
     echo "waiting: the quorum still needs this member" >/proc/1/fd/1 || :
     sleep 2
 done
