@@ -6,6 +6,8 @@ process_tests += [
   ['kubernetes-chart', 'ordinary', [files('chart_test.py')], {'build': 'plain'}],
   ['kubernetes-helm', 'release', [files('helm_test.py'), build_root], kubernetes_node],
   ['kubernetes-helm-states', 'release', [files('helm_states_test.py'), build_root], {'build': 'plain', 'timeout': 900}],
+  ['kubernetes-helm-volumes', 'release', [files('helm_volumes_test.py'), build_root], {'build': 'plain', 'timeout': 900}],
+  ['kubernetes-helm-identity', 'release', [files('helm_identity_test.py'), build_root], kubernetes_node],
   ['kubernetes-helm-chaos', 'release', [files('helm_chaos_test.py'), build_root], kubernetes_node],
   ['kubernetes-placement', 'release', [files('placement_test.py'), etcd_exe]],
   ['kubernetes-faults', 'release', [files('control_plane_test.py'), etcd_exe, '3000']],

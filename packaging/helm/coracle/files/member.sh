@@ -1,8 +1,6 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # A member's start, which may be killed at any point. One Pod creates the cluster, empty or from a
 # backup, and all others join as learners. docs/internals/helm-chart.md has the rules and reasons.
-#
-# A new cluster moves into `data` only while no other Pod has data. So all Pods with data are one cluster.
 ordinal=${ETCD_NAME##*-}
 # A rollback to chart 0.3.0 takes these variables away before it replaces this Pod.
 : "${PEERS:=$ETCD_INITIAL_ADVERTISE_PEER_URLS}" "${REPLICAS:=9}" "${AUTH:=}" "${BOOTSTRAP:=}"
@@ -11,8 +9,10 @@ cd "${ETCD_DATA_DIR%/*}" || exit
 [ -z "${HOOKS_ARE_IGNORED:-}" ] || unset HAS_RUN RESTORE_IS_DONE LAST_RESTORE
 
 has_data() { [ -d data/member ]; }
-move() { mv -T "$1" "$2" && sync .; }
+move() { identity= && mv -T "$1" "$2" && sync .; }
 pending_restore() { [ -n "${RESTORE_IS_DONE:-}" ] || [ -e "restored-$RESTORE_ID" ] || echo "$RESTORE_ID"; }
+missed_restore() { [ -e "restored-${LAST_RESTORE:-}" ] || echo "${LAST_RESTORE:-}"; }
+wanted_replicas() { cat /etc/etcd/target/REPLICAS 2>/dev/null || echo "$REPLICAS"; }
 staged_restore() { find . -maxdepth 1 -name 'staged-*' | cut -d - -f 2-; }
 
 # After a rollback, Kubernetes replaces this Pod only if the cluster comes back.
@@ -26,36 +26,39 @@ mark_restored() {
     done
 }
 
+# True if this volume is known not to hold the release's cluster. That must outlast an outage of the cluster.
+is_stray() { has_data && [ "$REPLICAS" != 1 ] && { [ -e data/stray ] || [ -n "$(missed_restore)" ]; }; }
+
+stay_out() {
+    if [ -n "$(missed_restore)" ]; then
+        wait_because "this volume may be older than the last restore, so it waits for the restored cluster." \
+            "If that is lost, restore again, for example with restore.member=$ETCD_NAME."
+    else
+        [ -e data/stray ] || { touch data/stray && sync data; }
+        wait_because "this volume ($identity) holds another cluster than other Pods have served, or an old copy." \
+            "To join them and keep this data: kubectl -n $NAMESPACE exec $ETCD_NAME -c etcd -- mv -T $PWD/data $PWD/kept-$member-$(own index) ;" \
+            "to give this data to all Pods instead, restore with restore.member=$ETCD_NAME."
+    fi
+}
+
 # Until etcd takes the port, this answers the liveness probe and ask_others.
 announce() {
     state=EMPTY
     ! has_data || state=$(pending_restore)
+    ! is_stray || : "${state:=STRAY}"
     [ -z "$(staged_restore)" ] || state=STAGED-$(staged_restore)
     mkdir -p /dev/shm/www
     echo "$NAMESPACE/$ETCD_NAME/$state" >/dev/shm/www/livez
+    : >/dev/shm/www/identity
     [ -z "${httpd:-}" ] || return 0
     httpd -f -p 2381 -h /dev/shm/www &
     httpd=$!
 }
 
-# BusyBox's `timeout` leaves an orphan, which etcd as process 1 would never reap.
-fetch_briefly() {
-    wget -qO - -Y off "$1" &
-    for _ in $(seq 15); do
-        sleep 0.2
-        kill -0 $! || return 0
-    done
-    kill $! || :
-    wait
+# Prints lines of "POD STATE". A Pod that is silent has no state, and may have data.
+ask_others() {
+    fetch_from_others livez | sed -E "s|^(\S+) $NAMESPACE/\1/|\1 |; t; s/ ok$/ RUNS/; t; s/ .*/ /"
 }
-
-# Prints lines of "POD STATE". A Pod that is silent or runs etcd has no state, and may have data.
-ask_others() (
-    for pod in $(seq 0 $((REPLICAS - 1)) | sed "/^$ordinal$/d; s/^/$CLUSTER-/"); do
-        echo "$pod $(fetch_briefly "http://$pod.$CLUSTER:2381/livez" 2>/dev/null | sed -n "s|^$NAMESPACE/$pod/||p")" &
-    done
-    wait
-)
 
 all_others_say() {
     other=$(ask_others | sort | grep -Evm 1 " ($1)$") || return 0
@@ -72,11 +75,23 @@ must_make_way() {
     [ "$successor" = "$(pending_restore)" ] || [ $((2 * $(echo "$others" | grep -Ec ' (EMPTY|STAGED)'))) -ge "$REPLICAS" ]
 }
 
-create_cluster() {
-    echo "creating the cluster"
+# All that a new cluster needs before any data is given up. restore.check runs it too.
+stage_cluster() {
     mkdir staging
     [ -z "$RESTORE_ID" ] || restore_into_staging
-    with_private_member staging/data "$([ "$AUTH" = true ] && echo enable_auth || echo true)"
+    with_private_member staging/data set_up_staged "$@"
+}
+
+set_up_staged() {
+    [ "$AUTH" != true ] || enable_auth
+    [ "$REPLICAS" = 1 ] || etcdctl user list --command-timeout=30s >/dev/null ||
+        fail "no Pod could join, because the chart cannot log in as root: set auth.enabled, and the backup's password of root"
+    "$@"
+}
+
+create_cluster() {
+    echo "creating the cluster"
+    stage_cluster true
     if [ -z "$RESTORE_ID" ]; then
         move staging/data data
     else
@@ -102,37 +117,57 @@ settle_staged() {
 # A scale-down removes members while their Pods still run. The variable is current when the
 # container starts, and the file follows later changes with a delay.
 stay_out_if_surplus() {
-    is_wanted() { [ "$ordinal" -lt "$(cat /etc/etcd/target/REPLICAS 2>/dev/null || echo "$REPLICAS")" ]; }
+    is_wanted() { [ "$ordinal" -lt "$(wanted_replicas)" ]; }
     [ "$ordinal" -lt "${TARGET_REPLICAS:-$REPLICAS}" ] && is_wanted && return
     announce
     until wait_because "the ConfigMap $CLUSTER-target asks for fewer members" && is_wanted; do :; done
     fail "restarting to read the number of members again"
 }
 
-add_as_learner() {
-    [ -n "${is_replacing:-}" ] || stay_out_if_surplus
-    if has_data && [ -n "$(pending_restore)" ]; then
-        move data "before-$RESTORE_ID"
-    elif has_data; then
-        echo "the cluster has removed this member; its data moves to $PWD/removed"
-        rm -rf removed
-        move data removed
-    fi
-    etcdctl member add "$ETCD_NAME" --learner --peer-urls="$ETCD_INITIAL_ADVERTISE_PEER_URLS" >/dev/null 2>/dev/shm/error ||
-        wait_because "members join one at a time. $(last_error)"
+leave_removed_member() {
+    stay_out_if_surplus
+    echo "the cluster has removed this member; its data moves to $PWD/removed"
+    rm -rf removed
+    move data removed
 }
 
-step_with_quorum() {
-    own=$(echo "$members" | sed -n "s/^$ordinal //p")
-    if [ -z "$own" ]; then
-        add_as_learner
-    elif has_data && [ -n "$(pending_restore)" ]; then
-        wait_because "a restore needs all members stopped; delete the StatefulSet, or take restore.id out"
-    elif has_data || [ "${own#* }" = "unstarted learner" ] || [ "${ETCD_AUTO_REPAIR:-}" != all ]; then
+join_cluster() {
+    if [ -z "$listed" ]; then
+        [ -n "${is_replacing:-}" ] || stay_out_if_surplus
+        etcdctl member add "$ETCD_NAME" --learner --peer-urls="$ETCD_INITIAL_ADVERTISE_PEER_URLS" >/dev/null 2>/dev/shm/error ||
+            wait_because "members join one at a time. $(last_error)"
+    elif [ "${listed#* }" = "unstarted learner" ] || [ "${ETCD_AUTO_REPAIR:-}" != all ]; then
         may_run=yes
     else
         is_replacing=yes
-        etcdctl member remove "${own%% *}" || wait_because "the lost member cannot be removed yet"
+        etcdctl member remove "${listed%% *}" || wait_because "the lost member cannot be removed yet"
+    fi
+}
+
+another_cluster_serves() { [ -n "$member" ] && compare_identities && is_outnumbered; }
+
+step_with_quorum() {
+    listed=$(echo "$members" | sed -n "s/^$ordinal //p")
+    if ! has_data; then
+        join_cluster
+    elif [ -n "$(pending_restore)" ] && [ -n "$listed" ]; then
+        wait_because "a restore needs all members stopped; delete the StatefulSet, or take restore.id out"
+    elif [ -n "$(pending_restore)" ]; then
+        stay_out_if_surplus
+        move data "before-$RESTORE_ID"
+    elif another_cluster_serves; then
+        # The operator has given this data up already.
+        if [ -n "$(missed_restore)" ] && [ ! -e "before-$LAST_RESTORE" ]; then move data "before-$LAST_RESTORE"; else stay_out; fi
+    elif [ -z "$member" ]; then
+        if [ -n "$listed" ]; then may_run=yes; else leave_removed_member; fi
+    elif [ "${listed%% *}" = "$member" ] && ! is_outgrown; then
+        may_run=yes
+    elif [ $((ours + untold)) = 0 ] || [ "$theirs" != 0 ]; then
+        wait_because "the Pods that serve must say on port 2381 that they are one cluster"
+    elif [ "${listed%% *}" = "$member" ]; then
+        stay_out
+    else
+        leave_removed_member
     fi
 }
 
@@ -144,15 +179,17 @@ step_without_quorum() {
         ! all_others_say "EMPTY|$RESTORE_ID" || create_cluster
     elif [ -n "$(pending_restore)" ]; then
         wait_because "no quorum answers, and $CLUSTER-${RESTORE_MEMBER:-0} has not restored the data yet"
-    elif has_data && [ -n "${LAST_RESTORE:-}" ] && [ ! -e "restored-$LAST_RESTORE" ] && [ "$REPLICAS" != 1 ]; then
-        wait_because "no quorum answers, and this volume may be older than the last restore"
+    elif is_stray || another_cluster_serves; then # whose root may have another password
+        stay_out
+    elif must_yield; then
+        wait_because "this volume has $voters of $REPLICAS voters, so a cluster on the other volumes may start first"
     elif has_data; then
         may_run=yes # the quorum may be waiting for this member
     elif [ "$ordinal/$BOOTSTRAP/$RESTORE_ID${HAS_RUN:-}" = 0/true/ ]; then
         ! all_others_say EMPTY || create_cluster
     else
         wait_because "no quorum answers on port 2379; if most volumes are lost, restore." \
-            "${HAS_RUN:+To begin empty instead, delete the ConfigMap $CLUSTER-bootstrapped and the Pods.} $(last_error)"
+            "${HAS_RUN:+To begin empty instead, delete the ConfigMap $CLUSTER-bootstrapped, the Pods and all claims data-$CLUSTER-*.} $(last_error)"
     fi
 }
 
@@ -161,6 +198,7 @@ prepare() {
     rm -rf staging
     until [ -n "${may_run:-}" ]; do
         ! restore_is_withdrawn || exit 0
+        read_identity
         if [ -n "$(staged_restore)" ]; then
             settle_staged "$(staged_restore)"
         elif [ "$ordinal/$REPLICAS" != 0/1 ] && list_members; then
@@ -170,6 +208,7 @@ prepare() {
         fi
         [ -n "${may_run:-}" ] || announce # an ordinary start must not pass the startup probe before etcd does
     done
+    [ ! -e data/stray ] || rm data/stray
     mark_restored
 }
 
@@ -185,5 +224,6 @@ run_member() {
     prepare
     [ -z "${httpd:-}" ] || { kill "$httpd" && wait "$httpd"; } 2>/dev/null || :
     assist_until_voter &
+    stop_if_outnumbered &
     ETCD_JOIN=$PEERS exec etcd
 }

@@ -1,9 +1,11 @@
 # shellcheck shell=sh
 # templates/jobs.yaml appends the calls. Each can be repeated, also by two Jobs at once.
 
-# etcdctl would take only the first word.
+# etcdctl would take only the first word, and bcrypt takes 72 bytes.
 check_password() {
-    [ "$(wc -w <"/etc/etcd/passwords/$1")" = 1 ] || (fail "the password of $1 is missing, is empty or has a blank")
+    [ "$(wc -w <"/etc/etcd/passwords/$1")" = 1 ] || (fail "the password of $1 is missing, is empty or has a blank") || return
+    [ "$(tr -d '[:space:]' <"/etc/etcd/passwords/$1" | wc -c)" -le 72 ] || can_log_in "$1" 2>/dev/null ||
+        (fail "the password of $1 is longer than 72 bytes")
 }
 
 add_user_with_password() {
@@ -11,20 +13,58 @@ add_user_with_password() {
 }
 
 can_log_in() {
-    ETCDCTL_USER=$1 ETCDCTL_PASSWORD=$(cat "/etc/etcd/passwords/$1") etcdctl user get "$1" >/dev/null
+    ETCDCTL_USER=$1 ETCDCTL_PASSWORD=$(cat "/etc/etcd/passwords/$1" || echo none) etcdctl user get "$1" >/dev/null
 }
 
-# Setting the same password again would end the user's tokens.
-update_password() {
-    check_password "$1" || return
-    can_log_in "$1" 2>/dev/null || {
-        etcdctl user passwd "$1" --interactive=false <"/etc/etcd/passwords/$1"
-        can_log_in "$1" # fails for a user that was added without a password
-    }
-}
+has_no_password() { can_log_in "$1" 2>&1 | grep -q 'no password user'; }
 
 is_among() { # a word, words
     echo "$2" | tr ' ' '\n' | grep -qxF -- "$1"
+}
+
+# A user without a password can get one only by being added anew. The values must then hold all of
+# that user, because the Job may be killed after the deletion.
+check_renewal() { # a user, the roles in the values
+    [ "$1" != root ] || (fail "root was added without a password, and cannot get one: give another user the role root") || return
+    roles=$(etcdctl user get "$1") || return
+    for role in ${roles#*Roles:}; do
+        [ -n "${PRUNE:-}" ] || is_among "$role" "$2" ||
+            (fail "to get a first password, $1 is added anew, and would lose the role $role: list it in the values, or revoke it") || return
+    done
+}
+
+# Setting the same password again would end the user's tokens.
+update_password() { # a user, the roles in the values
+    check_password "$1" || return
+    can_log_in "$1" 2>/dev/null && return
+    if has_no_password "$1"; then
+        check_renewal "$@" && etcdctl user delete "$1" && add_user_with_password "$1" || return
+        for role in $2; do etcdctl user grant-role "$1" "$role" || return; done
+    else
+        etcdctl user passwd "$1" --interactive=false <"/etc/etcd/passwords/$1"
+    fi
+    can_log_in "$1"
+}
+
+# Only a password that earlier values have set. Nobody learns its replacement.
+withdraw_password() {
+    ! is_among "$1" "${HAD_PASSWORDS:-}" || etcdctl user passwd "$1" --interactive=false </proc/sys/kernel/random/uuid
+}
+
+# For the preflight. The Secret may come with the change, unless SECRETS_EXIST says otherwise.
+try_password() { # a user, the roles in the values
+    if [ -e "/etc/etcd/passwords/$1" ] || [ -n "${SECRETS_EXIST:-}" ]; then check_password "$1"; fi
+    ! has_no_password "$1" || check_renewal "$@"
+}
+
+try_unlisted_role() {
+    { [ -z "${PRUNE:-}" ] && etcdctl role get "$1" >/dev/null; } || fail "a user has the role $1, which auth.roles must define"
+}
+
+# Without certificates, the Pods log in with this password, so no Job can change it.
+try_root_login() {
+    [ -z "${ROOT_PASSWORD+set}" ] || list_members || ! last_error | grep -q 'authentication failed' ||
+        fail "root has another password than the values name: first run 'etcdctl user passwd root'"
 }
 
 prune() { # user or role, the names that stay

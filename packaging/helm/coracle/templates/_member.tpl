@@ -51,10 +51,14 @@ ETCD_PEER_CLIENT_CERT_AUTH: "true"
 {{- end }}
 {{- end }}
 
+{{- define "coracle.restoreClaim" -}}
+{{ .Values.restore.claim | default (and .Values.restore.timeline (include "coracle.archiveClaim" .)) | default "" }}
+{{- end }}
+
 {{/* What a restore adds to a member's Pod: more items for the list `volumes`, and an init container. */}}
 {{- define "coracle.restore" -}}
 {{- $restore := .Values.restore }}
-{{- $claim := $restore.claim | default (and $restore.timeline (include "coracle.archiveClaim" .)) }}
+{{- $claim := include "coracle.restoreClaim" . }}
   {{- with .Values.archive.filesSecret }}
   - {name: archive, secret: {secretName: {{ . }}, defaultMode: 0440, optional: true}}
   {{- end }}
@@ -64,7 +68,7 @@ ETCD_PEER_CLIENT_CERT_AUTH: "true"
 initContainers:
   - name: restore-{{ $restore.id }}
     {{- include "coracle.container" . | nindent 4 }}
-    {{- include "coracle.shell" (list . "member" "restore" `[ -z "$(pending_restore)" ] || prepare`) | nindent 4 }}
+    {{- include "coracle.shell" (list . "identity" "member" "restore" `[ -z "$(pending_restore)" ] || prepare`) | nindent 4 }}
     envFrom:
       - secretRef: {name: {{ include "coracle.archiveSecret" . }}, optional: true}
     env: {{- include "coracle.memberEnv" . | nindent 6 }}
@@ -125,7 +129,7 @@ topologySpreadConstraints:
   containers:
     - name: etcd
       {{- include "coracle.container" . | nindent 6 }}
-      {{- include "coracle.shell" (list . "member" "run_member") | nindent 6 }}
+      {{- include "coracle.shell" (list . "identity" "member" "run_member") | nindent 6 }}
       env: {{- include "coracle.memberEnv" . | nindent 8 }}
       lifecycle:
         preStop:

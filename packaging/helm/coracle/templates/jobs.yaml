@@ -2,8 +2,13 @@
 {{- /* An earlier Job that no tool has pruned would go on granting old permissions. */}}
 [ "$AUTH_HASH" = {{ toJson .Values.auth | sha256sum }} ] || fail "newer values have replaced those of this Job"
 await_quorum
+{{- include "coracle.addUsers" . }}
+{{- end }}
+
+{{- define "coracle.addUsers" }}
 {{- $auth := .Values.auth }}
 {{- if $auth.enabled }}
+PRUNE={{ $auth.prune | default "" }}
 {{- /* Running clients get their users first, but no mistake may leave the cluster open. */}}
 trap enable_auth EXIT
 add role root
@@ -21,7 +26,9 @@ etcdctl user grant-role {{ $name }} {{ . }} || failed=yes
 {{- end }}
 enable_auth
 trap - EXIT
-for name in $(ls /etc/etcd/passwords); do update_password "$name" || failed=yes; done
+{{- range $name, $user := $auth.users }}
+{{ if $user.password }}update_password {{ $name }} '{{ join " " $user.roles }}'{{ else }}withdraw_password {{ $name }}{{ end }} || failed=yes
+{{- end }}
 [ -z "${failed:-}" ] || fail "not all users could be set up"
 {{- end }}
 {{- end }}
@@ -42,6 +49,46 @@ prune_prefixes_of {{ $role }} '{{ range $permissions }}{{ b64enc .prefix | defau
 {{ if eq (toString .Values.rollout) "false" }}[ -n "${HAS_RUN:-}" ] || {{ end }}await_rollout
 {{- end }}
 
+{{- define "coracle.tryUsers" }}
+{{- $auth := .Values.auth }}
+PRUNE={{ $auth.prune | default "" }}
+{{- /* A parent chart, or a tool that uses `helm template`, may bring Secrets. */}}
+SECRETS_EXIST={{ and .Chart.IsRoot (lookup "v1" "ConfigMap" .Release.Namespace (include "coracle.fullname" .)) "true" | default "" }}
+{{- range $name, $user := $auth.users }}
+{{- if $user.password }}
+try_password {{ $name }} '{{ join " " $user.roles }}'
+{{- end }}
+{{- range $user.roles }}
+{{- if not (or (eq . "root") (hasKey ($auth.roles | default dict) .)) }}
+try_unlisted_role {{ . }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The ConfigMap NAME does not have this change's values yet. */}}
+{{- define "coracle.checkScript" }}
+RESTORE_ID=check AUTH={{ .Values.auth.enabled }} REPLICAS={{ .Values.replicas }}
+use_restored() {
+try_write
+{{- include "coracle.addUsers" . }}
+check_space
+}
+stage_cluster use_restored
+{{- end }}
+
+{{- define "coracle.passwordsVolume" -}}
+name: passwords
+projected:
+  defaultMode: 0440
+  sources:
+    {{- range $name, $user := .Values.auth.users }}
+    {{- with $user.password }}
+    - secret: {name: {{ quote .secret }}, optional: true, items: [{key: {{ quote .key }}, path: {{ quote $name }}}]}
+    {{- end }}
+    {{- end }}
+{{- end }}
+
 {{/* The preflight lacks extra volumes and variables, which may come with the change itself. */}}
 {{- define "coracle.preflightScript" }}
 {{- $canTry := true }}
@@ -56,6 +103,13 @@ prune_prefixes_of {{ $role }} '{{ range $permissions }}{{ b64enc .prefix | defau
 [ -z "${OLD_KEY:-}" ] || fail "to keep the certificates, set tls.secret={{ .Release.Name }}-tls"
 {{- end }}
 {{ if and $checks $canTry }}try_settings{{ end }}
+{{- if and $checks .Values.auth.enabled }}
+if [ "${AUTH_HASH:-}" != {{ toJson .Values.auth | sha256sum }} ]; then
+try_root_login
+exit_without_quorum
+{{- include "coracle.tryUsers" . }}
+fi
+{{- end }}
 exit_without_quorum
 {{ if $checks }}check_quota{{ end }}
 remove_surplus_members
@@ -85,6 +139,7 @@ remove_surplus_members
         - {name: OLD_KEY, valueFrom: {configMapKeyRef: {name: {{ quote .Release.Name }}, key: ETCDCTL_KEY, optional: true}}}
         - {name: TODAYS_MEMBERS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: ETCD_INITIAL_CLUSTER, optional: true}}}
         - {name: AUTH_HASH, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: AUTH_HASH, optional: true}}}
+        - {name: HAD_PASSWORDS, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrapped, key: PASSWORDS, optional: true}}}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {{ pick ((.Values.resources).limits | default dict) "cpu" "memory" | toJson }}
@@ -96,15 +151,7 @@ remove_surplus_members
   volumes:
     - {name: tmp, emptyDir: {}}
     {{- include "coracle.tlsVolume" (list . .isEarly) | nindent 4 }}
-    - name: passwords
-      projected:
-        defaultMode: 0440
-        sources:
-          {{- range $name, $user := .isEarly | ternary dict .Values.auth.users }}
-          {{- with $user.password }}
-          - secret: {name: {{ quote .secret }}, optional: true, items: [{key: {{ quote .key }}, path: {{ quote $name }}}]}
-          {{- end }}
-          {{- end }}
+    - {{ include "coracle.passwordsVolume" . | fromYaml | toJson }}
 {{- end }}
 {{- end }}
 
@@ -136,14 +183,16 @@ spec:
 {{- /* The container that would restore, on a scratch volume. */}}
 {{- $trial := set (omit . "") "Values" (mergeOverwrite (deepCopy .Values) (dict "restore" (dict "id" "check"))) }}
 {{- $member := (include "coracle.memberPod" $trial | fromYaml).spec }}
-{{- $command := include "coracle.shell" (list . "restore" "cd /tmp; mkdir staging; restore_into_staging") | fromYaml }}
+{{- $check := include "coracle.shell" (list . "identity" "member" "restore" "users" "check" (include "coracle.checkScript" .)) | fromYaml }}
+{{- $_ := merge $check (first $member.initContainers) }}
+{{- $_ := set $check "volumeMounts" (append $check.volumeMounts (dict "name" "passwords" "mountPath" "/etc/etcd/passwords")) }}
 {{ include "coracle.hook" (list . "Job" "-check" "pre-upgrade" -2) }}
 spec:
   backoffLimit: 0
   template: {{- include "coracle.pod" (list . "-setup") | nindent 4 }}
       restartPolicy: Never
-      containers: [{{ merge $command (first $member.initContainers) | toJson }}]
-      volumes: {{ append $member.volumes (dict "name" "data" "emptyDir" dict) | toJson }}
+      containers: [{{ toJson $check }}]
+      volumes: {{ list (dict "name" "data" "emptyDir" dict) (include "coracle.passwordsVolume" . | fromYaml) | concat $member.volumes | toJson }}
 {{- end }}
 
 {{- /* Argo CD also runs it before the first sync. */}}
@@ -215,5 +264,8 @@ spec:
 {{- range compact (list "-bootstrapped" (and .Values.restore.id (print "-restored-" .Values.restore.id))) }}
 {{- /* If all volumes are lost, only this marker says that the cluster has run. */}}
 {{ include "coracle.hook" (list $ "ConfigMap" . $after 1 "stays") }}
-data: {HAS_RUN: "true", ETCD_INITIAL_CLUSTER_STATE: existing}
+data:
+  HAS_RUN: "true"
+  ETCD_INITIAL_CLUSTER_STATE: existing
+  PASSWORDS: "{{ range $name, $user := $.Values.auth.users }}{{ if $user.password }}{{ $name }} {{ end }}{{ end }}"
 {{- end }}

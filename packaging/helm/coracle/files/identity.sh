@@ -1,0 +1,79 @@
+# shellcheck shell=sh disable=SC2034,SC2154
+# Which cluster this volume holds, and which ones the Pods serve. It precedes member.sh.
+
+# BusyBox's `timeout` leaves an orphan, which etcd as process 1 would never reap.
+fetch_briefly() {
+    wget -qO - -Y off "$1" 2>&1 &
+    for _ in $(seq 15); do
+        sleep 0.2
+        kill -0 $! || return 0
+    done
+    kill $! || :
+    wait
+} 2>/dev/null
+
+# Prints lines of "POD ANSWER" for a page of each other Pod.
+fetch_from_others() (
+    for pod in $(seq 0 $((REPLICAS - 1)) | sed "/^$ordinal$/d; s/^/$CLUSTER-/"); do
+        echo "$pod $(fetch_briefly "http://$pod.$CLUSTER:2381/$1")" &
+    done
+    wait
+)
+
+# An empty volume has no identity. Nor has a damaged log, which is etcd's to repair.
+read_identity() {
+    has_data || identity=
+    ! has_data || : "${identity:=$(etcdutl identity --data-dir data 2>/dev/null || echo unknown)}"
+    member=$(own member) voters=$(own voters)
+}
+own() { echo " $identity" | sed -n "s/.* $1=\(\w*\).*/\1/p"; }
+
+# Counts the other Pods that have a quorum: $ours in this volume's cluster, and $theirs in another one.
+# A cluster that lacks our committed entries is another one, too. $untold run 0.5.0 or earlier.
+# A stale DNS record can lead to another release, whose answer does not count.
+compare_identities() {
+    # shellcheck disable=SC2046
+    set -- $(fetch_from_others identity | awk -F '[ =]' -v own="$identity" -v domain=".$CLUSTER.$NAMESPACE.svc:" '
+        function differs(i) { return $i "" != mine[i - 1] && $i != "0" && mine[i - 1] != "0" }
+        BEGIN { split(own, mine) }
+        / 404 / { untold++ }
+        index($0, "//" $1 domain) { if (differs(3) || differs(5) || $7 + 0 < mine[6] + 0) theirs++; else ours++ }
+        END { print ours + 0, theirs + 0, untold + 0 }')
+    ours=$1 theirs=$2 untold=$3
+}
+
+is_outnumbered() { [ "$theirs" -gt 0 ] && [ "$theirs" -ge "$ours" ]; }
+
+# True if a quorum of this volume's voters and a majority of so many Pods need have no Pod in common.
+fits_beside_majority_of() { [ "${voters:-0}" != 0 ] && [ $((voters / 2 + 1 + $1 / 2 + 1)) -le "$1" ]; }
+
+# True for a copy from before a scale-up, if it could elect a leader among the Pods that do not serve.
+is_outgrown() { fits_beside_majority_of "$(count_voters)" && [ $(($(count_voters) - ours - untold)) -gt $((voters / 2)) ]; }
+
+# A volume with too few voters lets a larger cluster start first, counted from the last start of an etcd.
+# It cannot wait for ever, because the new Pods of a scale-up may never get a node.
+must_yield() {
+    fits_beside_majority_of "$REPLICAS" && [ "$(echo "$others" | grep -Ecv ' (EMPTY|STRAY)$')" -ge "$voters" ] || return 1
+    now=$(cut -d . -f 1 /proc/uptime) running=$(echo "$others" | grep -c ' RUNS$')
+    [ "$running" -le "${most_running:--1}" ] || most_running=$running turn=$((now + 10 * (REPLICAS - voters + 1) + 5 * ordinal))
+    [ "$now" -lt "$turn" ] || [ "$ours" != 0 ]
+}
+
+# Runs beside etcd, because a Pod that was silent at the start may hold another cluster. Once all Pods
+# have agreed, each newcomer compares for itself, so nothing is asked until their number changes.
+stop_if_outnumbered() {
+    pause=0
+    while pause=$((pause + (pause < 10))) && sleep $pause; do
+        REPLICAS=$(wanted_replicas)
+        [ "$REPLICAS" != "${agreed:-}" ] || continue
+        served=$(fetch_briefly http://127.0.0.1:2381/identity | grep ^cluster=) || :
+        identity=${served:-$identity} agreed=
+        [ -n "$(own cluster)" ] || continue
+        compare_identities
+        [ -z "$served" ] || ours=$((ours + 1))
+        [ "$ours" != "$REPLICAS" ] || agreed=$REPLICAS
+        ! is_outnumbered || break
+    done
+    echo "other Pods serve another cluster; stopping this member"
+    kill $$
+}
