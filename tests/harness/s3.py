@@ -326,11 +326,12 @@ class Seaweed:
 
 class Minio:
     """A real server with one versioned bucket, which locks each version for a day. Skips the test if it cannot be had.
-    Its data lies in memory: on a disk, each delete marker takes a block, and costs a read in each listing."""
+    Its data lies in memory if it fits: on a disk, each delete marker takes a block, and costs a read in each listing."""
 
     def __init__(self):
         minio = os.path.join(foreign.program("minio"), "minio")
-        self.dir, self.host = tempfile.mkdtemp(prefix="coracle-test-", dir="/dev/shm"), "127.0.0.1:%d" % free_ports(1)[0]
+        memory = "/dev/shm" if os.statvfs("/dev/shm").f_favail > 1600000 else None  # two inodes for each marker
+        self.dir, self.host = tempfile.mkdtemp(prefix="coracle-test-", dir=memory), "127.0.0.1:%d" % free_ports(1)[0]
         self.settings = settings_for("http://" + self.host)
         environment = {"HOME": self.dir, "PATH": os.defpath, "MINIO_ROOT_USER": KEY_ID, "MINIO_ROOT_PASSWORD": SECRET,
                        "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off",

@@ -19,6 +19,7 @@
 #define SLOWEST_BYTES_PER_MS 64
 /* A slow request waits for 10 s, 40 s, 160 s and 10 minutes. With one long wait, a dead connection
  * would also cost 10 minutes. */
+#define SLOW_WAITS         4
 #define SLOW_GROWTH        4
 #define SLOW_PATIENCES_MAX 20
 
@@ -352,16 +353,6 @@ static err attempt_run(struct attempt *self)
     return code == CURLE_OK ? judge_answer(self) : judge_connection(self, code);
 }
 
-/* Tells a slow request from an outage, whose end a long wait would miss. */
-static bool answers_probe(struct s3_client *client, const struct s3_request *slow)
-{
-    struct s3_request probe = {.arena = slow->arena, .message = slow->message, .root = slow->root};
-    struct transfer transfer = {.client = client, .request = &probe};
-    AUTO(attempt_done) struct attempt attempt = {.transfer = &transfer};
-    probe.message.query = slow->probe_query;
-    return err_ok(attempt_run(&attempt)) || !attempt.may_pass;
-}
-
 /* A random share of the pause keeps several clients from coming back together. */
 static void pause_for(const struct transfer *self, uint64_t pause_ms)
 {
@@ -372,32 +363,50 @@ static void pause_for(const struct transfer *self, uint64_t pause_ms)
     }
 }
 
-err s3_request_run(struct s3_request *self, struct s3_client *client)
+static err repeat(struct s3_request *self, struct s3_client *client)
 {
     struct transfer transfer = {.client = client, .request = self};
-    uint64_t since_ms = clock_mono_ms(), pause_ms = PAUSE_FIRST_MS, longest_wait_ms = 0;
+    uint64_t since_ms = clock_mono_ms(), pause_ms = PAUSE_FIRST_MS;
     for (unsigned attempts = 1; !must_stop(&transfer); attempts++) {
         uint64_t taken_bytes = transfer.taken_bytes;
         AUTO(attempt_done) struct attempt attempt = {.transfer = &transfer};
         err result = attempt_run(&attempt);
-        if (!attempt.may_pass || self->only_once)
+        if (!attempt.may_pass || self->only_once || (self->was_silent && self->probe_query))
             return result;
-        if (self->was_silent && self->probe_query && !answers_probe(client, self))
-            client->slow_ms = 0;
-        longest_wait_ms = MAX(longest_wait_ms, attempt.silence_max_ms);
-        bool gets_more_time = self->was_silent && silence_max_ms(&transfer) > longest_wait_ms;
-        if (transfer.taken_bytes > taken_bytes || gets_more_time) {
+        if (transfer.taken_bytes > taken_bytes) {
             since_ms = clock_mono_ms();
             pause_ms = PAUSE_FIRST_MS;
         }
         /* A large part may have used up all patience in its first attempt. */
-        if (attempts > 1 && clock_mono_ms() - since_ms >= client->limits->patience_ms) {
-            client->slow_ms = 0; /* an outage says nothing about the next listing */
+        if (attempts > 1 && clock_mono_ms() - since_ms >= client->limits->patience_ms)
             return result;
-        }
         pause_for(&transfer, pause_ms);
         pause_ms = 2 * pause_ms < PAUSE_MAX_MS ? 2 * pause_ms : PAUSE_MAX_MS;
     }
     self->reason = "the program is stopping";
     return ERR_CANCELED;
+}
+
+/* Tells a slow request from an outage, whose end a long wait would miss. */
+static bool is_server_away(struct s3_client *client, const struct s3_request *slow)
+{
+    struct s3_request probe = {.arena = slow->arena, .message = slow->message, .root = slow->root};
+    probe.message.query = slow->probe_query;
+    return err_is(repeat(&probe, client), ERR_UNREACHABLE);
+}
+
+err s3_request_run(struct s3_request *self, struct s3_client *client)
+{
+    err result = repeat(self, client);
+    if (!self->probe_query)
+        return result;
+    for (unsigned waits = 1; self->was_silent && waits < SLOW_WAITS; waits++) {
+        if (client->slow_ms >= SLOW_PATIENCES_MAX * client->limits->patience_ms ||
+            is_server_away(client, self))
+            break;
+        result = repeat(self, client);
+    }
+    if (result.code)
+        client->slow_ms = 0; /* an outage says nothing about the next listing */
+    return result;
 }

@@ -96,17 +96,19 @@ def slow_listings():
     place.do("fill", "many", "12")
     mock.fail_next("stall", "stall", when=lambda request: request.query["prefix"].endswith("00001"))
     assert place.having(patience_s=1).do("list-sparse", "many", "00001").count(b"\n") == 2
+    mock.fail_next("stall", "stall")  # the second is the probe
+    assert place.having(patience_s=1).do("list-sparse", "many", "00001").count(b"\n") == 2
     for fault in "stall", s3.error(504, "GatewayTimeout"):
         mock.fault = lambda request, fault=fault: fault if request.query["prefix"].endswith("many/") else None
         assert "ExpiredObjectDeleteMarker" in place.having(patience_s=0.2).refuses("ERR_UNREACHABLE", "list-sparse", "many", "")
 
 
 def a_hung_server_gets_no_more_time():
-    """A long wait would miss the end of the outage. Two listings and their probes use up the patience."""
+    """A long wait would miss the end of the outage."""
     mock, place = begin()
     mock.fault = lambda request: "stall"
     place.having(patience_s=1).refuses("ERR_UNREACHABLE", "list-sparse", "many", "1")
-    assert sum(request.query["prefix"].endswith("many/1") for request in mock.requests) <= 2
+    assert sum(request.query["prefix"].endswith("many/1") for request in mock.requests) == 1
 
 
 def lasting_failures():
