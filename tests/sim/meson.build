@@ -11,7 +11,7 @@ sim_exe = executable('sim', 'main.c', 'sim.c', 'plan.c', 'nemesis.c', 'shrink.c'
 # CI tries the same seeds at every commit, so that it cannot fail by chance. bugs.sh begins with these seeds too. The
 # plain build runs five times as many in the same time, so only the release tier repeats them under sanitizers.
 sim_runs = {
-  'first': ['--seeds', '20'],
+  'first': ['--seeds', '24'],
   'restores': ['--restores', '--seeds', '20'],
   'tls': ['--tls', '--trace-hash', '--seeds', '10'],
   'cold': ['--cold', '--seeds', '20'],
