@@ -96,11 +96,12 @@ def require_go():
     return go
 
 
-def go_program(module, package, ordinary=False, link_flags="-s -w"):
+def go_program(module, package, ordinary=False, link_flags="-s -w", compile_flags=""):
     """The modules of one etcd release name the same versions, so they share Go's cache of compiled packages."""
     def build(folder):
         go = require_go()
-        failure = failure_of([go, "build", "-buildvcs=false", "-ldflags=" + link_flags, "-o", folder / "program", "./" + package],
+        failure = failure_of([go, "build", "-buildvcs=false", "-gcflags=" + compile_flags, "-ldflags=" + link_flags,
+                              "-o", folder / "program", "./" + package],
                              SOURCES / module, GOFLAGS="-mod=readonly", GOWORK="off", CGO_ENABLED="0")
         if any(sign in failure for sign in GO_IS_OFFLINE):
             raise Unavailable("etcd's Go modules cannot be fetched")
@@ -279,6 +280,7 @@ RECIPES = {
     "host-services": debian_services("openssh-server", "sudo", "ufw", "firewalld"),
     "kubelet": conda_programs(KUBERNETES.replace("server", "node"), "kubelet", "kube-proxy"),
     "kubectl": conda_programs(KUBERNETES.replace("server", "client"), "kubectl"),
+    "statefulset-1.37": go_program("statefulset137", "", compile_flags="k8s.io/...=-N -l -dwarf=false"),
     "coredns": conda_programs("coredns", "coredns"),
     "container-runtime": debian_services("containerd", "runc", "containernetworking-plugins", "nftables", "busybox-static"),
     "docker": debian_services("docker.io", "containerd", "runc", "iptables", "tini"),

@@ -27,6 +27,7 @@ bootstrap: true
 # false: the Job only removes surplus members.
 preflight: true
 
+# canary: only the last Pod gets the new values, even if another one fails or is deleted.
 # false: an upgrade restarts no member, and only the Pods that you delete get the new values.
 rollout: true
 

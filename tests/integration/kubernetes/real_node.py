@@ -1,6 +1,7 @@
 """Runs a test on a real Kubernetes node (node/node.sh), with the images and the chart that a release has.
 
-The node's own etcd is our image, in kubeadm's static Pod.
+The node's own etcd is our image, in kubeadm's static Pod. With CORACLE_CONTROLLER=1.37, the node has that version's
+StatefulSet controller.
 """
 import contextlib
 import hashlib
@@ -22,6 +23,7 @@ from harness.programs import need, run
 from harness.verdict import skip
 
 VERSION = foreign.KUBERNETES.split("=")[1]
+CONTROLLER = os.environ.get("CORACLE_CONTROLLER", "")
 CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 OLD_RELEASES = {"0.3.0": "b46ba1e", "previous": foreign.PREVIOUS_COMMIT}  # by the tags of their images
 
@@ -79,7 +81,17 @@ def environment(folder, programs):
     for_kubeadm, own = (name.split(":")[1] for name in manifest["RepoTags"][:2])
     return {"PATH": ":".join(map(str, path)), "LD_LIBRARY_PATH": runtime / "lib/x86_64-linux-gnu", "NODE": folder,
             "CNI_PLUGINS": runtime / "lib/cni", "VERSION": VERSION, "ETCD_TAG": for_kubeadm, "IMAGE_TAG": own,
+            "CORACLE_CONTROLLER": CONTROLLER, "OWN_CONTROLLER": CONTROLLER and foreign.program("statefulset-" + CONTROLLER),
             "HELM_4": foreign.program("helm-4"), "PYTHONPATH": ROOT / "tests"}
+
+
+def tell_version(chart, version):
+    """The API server keeps its own version, and `helm upgrade` has no flag for another."""
+    with tempfile.TemporaryDirectory() as folder:
+        run("tar", "-C", folder, "-xf", chart)
+        for template in Path(folder).glob("*/templates/*"):
+            template.write_text(template.read_text().replace(".Capabilities.KubeVersion.Version", f'"v{version}.0"'))
+        run("tar", "-C", folder, "-czf", chart, "coracle")
 
 
 def check_machine():
@@ -99,7 +111,9 @@ def enter():
     Arguments: BUILD [CASE...]. CORACLE_STATIC_BUILD may name static programs that are built already.
     If it is "none", the images are made of BUILD's programs, which is much quicker."""
     if "NODE" in os.environ and platform.node() == "node":
-        shutil.copy(next(Path(os.environ["NODE"]).glob("coracle-*.tgz")), ".")
+        chart = shutil.copy(next(Path(os.environ["NODE"]).glob("coracle-*.tgz")), ".")
+        if CONTROLLER:
+            tell_version(chart, CONTROLLER)
         return sys.argv[2:]
     check_machine()
     signal.signal(signal.SIGTERM, signal.default_int_handler)

@@ -45,12 +45,13 @@ check_quota() {
         fail "ETCD_QUOTA_BACKEND_BYTES would be $quota, but $used bytes are in use"
 }
 
-# Kubernetes restarts the last outdated Pod first, even if another one is down.
+# Before 1.37, Kubernetes restarts the last outdated Pod first, even if another one is down. Since then, it restarts
+# all Pods together that have not been ready for minReadySeconds, as after an install or an outage.
 check_restart() {
     [ "$(count_voters)" -ge 3 ] || return 0
-    for _ in 1 2 3 4; do
+    for pause in 15 0 0 0; do
         next=$(echo "$members" | grep voter | while read -r ordinal id _; do is_updated "$ordinal" || echo "$id"; done | head -n 1)
-        [ -n "$next" ] && ! etcdctl member can-stop "$next" --wait-timeout=10s || return 0
+        [ -n "$next" ] && sleep "$pause" && ! etcdctl member can-stop "$next" --wait-timeout=10s || return 0
     done
     fail "a rolling restart would cost the quorum; if this change is the repair, set rollout=false and delete the sick Pod"
 }
@@ -70,6 +71,11 @@ exit_without_quorum() {
 
 await_quorum() {
     until list_members; do wait_because "no quorum answers. $(last_error)"; done
+}
+
+await_canary() {
+    last=$((REPLICAS - 1))
+    until is_updated "$last" && serves "$last"; do wait_because "$CLUSTER-$last does not serve with the new values"; done
 }
 
 # A member that has not served for a minute was down before. If a bad value has stopped it, the

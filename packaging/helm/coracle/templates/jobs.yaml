@@ -46,7 +46,9 @@ prune_roles_of {{ $name }} '{{ join " " $user.roles }}'
 prune_prefixes_of {{ $role }} '{{ range $permissions }}{{ b64enc .prefix | default "AA==" }} {{ end }}'
 {{- end }}
 {{- end }}
-{{ if eq (toString .Values.rollout) "false" }}[ -n "${HAS_RUN:-}" ] || {{ end }}await_rollout
+{{- $rollout := toString .Values.rollout }}
+{{ if eq $rollout "canary" }}await_canary{{ end }}
+{{ if has $rollout (list "false" "canary") }}[ -n "${HAS_RUN:-}" ] || {{ end }}await_rollout
 {{- end }}
 
 {{- define "coracle.tryUsers" }}

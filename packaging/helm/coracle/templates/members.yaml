@@ -63,8 +63,19 @@ spec:
   replicas: {{ .Values.replicas }}
   # After a restart of all members, the first cannot become ready alone.
   podManagementPolicy: Parallel
+  {{- $rollout := toString .Values.rollout }}
+  {{- $partition := eq $rollout "canary" | ternary (sub .Values.replicas 1) 0 }}
+  {{- if eq $rollout "false" }}
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- else if semverCompare ">=1.37.0-0" .Capabilities.KubeVersion.Version }}
+  # Without a partition, Kubernetes 1.37 deletes an outdated Pod and creates it from the old template, in a loop.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: {{ $partition }}, maxUnavailable: 1}}
+  {{- else if $partition }}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: {{ $partition }}}}
+  {{- else }}
   # With the default `partition: 0`, every Pod that is deleted during a stuck rollout gets the bad template.
-  updateStrategy: {type: {{ eq (toString .Values.rollout) "false" | ternary "OnDelete" "RollingUpdate" }}, rollingUpdate: null}
+  updateStrategy: {type: RollingUpdate, rollingUpdate: null}
+  {{- end }}
   minReadySeconds: 10
   selector:
     matchLabels: {{ $labels }}

@@ -3,6 +3,7 @@
 #   node.sh FOLDER COMMAND...
 # FOLDER holds the images, and gets all that the node writes. No link leads out of the node's network, and
 # all its processes end with the command. real_node.py sets PATH, CNI_PLUGINS, VERSION and ETCD_TAG.
+# OWN_CONTROLLER may name a program that replaces the StatefulSet controller.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 # shellcheck source=tests/harness/container_host.sh
@@ -42,6 +43,7 @@ END
 
 start_kubernetes() {
     sed "s/ADDRESS/$address/; s/VERSION/$VERSION/; s/ETCD_TAG/$ETCD_TAG/" "$here/kubeadm.yaml" >/etc/kubeadm.yaml
+    [ -n "$OWN_CONTROLLER" ] || sed -i /OWN_CONTROLLER/d /etc/kubeadm.yaml
     while sleep 1; do # in place of systemd
         [ ! -e /var/lib/kubelet/config.yaml ] ||
             kubelet --config /var/lib/kubelet/config.yaml --kubeconfig /etc/kubernetes/kubelet.conf --node-ip $address || :
@@ -50,6 +52,7 @@ start_kubernetes() {
     # As a Pod it would be privileged, and could write to /proc/sys.
     kube-proxy --kubeconfig "$KUBECONFIG" --proxy-mode nftables --oom-score-adj 0 --conntrack-max-per-core 0 \
         --conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0 &>/var/log/kube-proxy.log &
+    [ -z "$OWN_CONTROLLER" ] || "$OWN_CONTROLLER" &>/var/log/statefulset.log &
     coredns -conf "$here/Corefile" &>/var/log/dns.log &
     kubectl wait node/node --for condition=Ready --timeout 5m
 }
