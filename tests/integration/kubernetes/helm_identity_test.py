@@ -5,6 +5,7 @@
 """
 import os
 import re
+import shutil
 
 from harness.programs import etcdctl
 from harness.verdict import leave, run_cases
@@ -84,6 +85,29 @@ def changes_users():
         assert as_app(release, "--user=own:secret", *put) == as_app(release, *put) == "OK\n"
 
 
+def add_claim(release, name, mode="ReadWriteOnce"):
+    api(release.path + "persistentvolumeclaims", {"metadata": {"name": name}, "spec": {
+        "accessModes": [mode], "resources": {"requests": {"storage": "1Gi"}}}})
+
+
+def checks_the_volumes_for_a_restore():
+    with Release("tight", replicas=2, tls={"enabled": False}) as release:
+        for name in "saved", "data-etcd-0":
+            add_claim(release, name)
+            wait(lambda name=name: "volumeName" in release.get("persistentvolumeclaims/" + name)["spec"], "a volume")
+        small, backup = release.volume("data-etcd-0"), release.volume("saved") / "good.db"
+        release.sh(f"mount -t tmpfs -o size=300m none {small}")
+        release.upgrade()
+        release.sh(f"etcdctl --endpoints {release.pods()[0]['status']['podIP']}:2379 --dial-timeout=60s snapshot save {backup}")
+        backup.chmod(0o644)
+        check = "restore.check=true,restore.snapshot=good.db,restore.claim="
+        add_claim(release, "single", "ReadWriteOncePod")
+        assert "access mode" in release.sh(f"{UPGRADE} --set {check}single", status=1).stderr
+        release.sh(f"fallocate -l {shutil.disk_usage(small).free - (5 << 20)} {small}/filler")
+        release.ctl("put /app/key kept")
+        assert "etcd-0 needs" in (said := refusal(release, check + "saved", "check")), said
+
+
 def restores_what_the_check_has_passed():
     """The restore itself goes as under Argo CD."""
     def as_root(secret, *words, **more):
@@ -94,8 +118,7 @@ def restores_what_the_check_has_passed():
         os.chmod(release.volume("saved") / name, 0o644)
 
     with Release("checked", tls={"enabled": False}, auth={"enabled": True, "users": ROOT_USER}, settings=CHEAP_LOGINS) as release:
-        api(release.path + "persistentvolumeclaims", {"metadata": {"name": "saved"}, "spec": {
-            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}})
+        add_claim(release, "saved")
         release.put_secret("root", {"password": "secret"})
         release.put_secret("other", {"password": "other"})
         release.upgrade()
@@ -121,6 +144,6 @@ def restores_what_the_check_has_passed():
 
 
 if __name__ == "__main__":
-    run_cases([keeps_another_cluster_out, restores_what_the_check_has_passed, changes_users, uninstalls_without_waiting],
-              only=real_node.enter(), at_once=3)
+    run_cases([keeps_another_cluster_out, restores_what_the_check_has_passed, changes_users, uninstalls_without_waiting,
+               checks_the_volumes_for_a_restore], only=real_node.enter(), at_once=3)
     leave()

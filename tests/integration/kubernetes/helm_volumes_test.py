@@ -31,7 +31,8 @@ import pods
 from worlds import AT_ONCE, World, call, machine, nothing, options
 
 HARD = ["xcc:012:", "xcc:12,0:markers", "xcc:0,12:", "occ:012:markers", "occ:0,12:", "fcc:0,12:", "fcc:12,0:", "cXc:1,02:",
-        "cxxcc:01234:markers", "coocc:034,12:", "oxxee:01234:", "cec:02,1:markers", "c:0:markers", "X:0:", "e:0:", "partition"]
+        "cxxcc:01234:markers", "coocc:034,12:", "oxxee:01234:", "cec:02,1:markers", "c:0:markers", "X:0:", "e:0:",
+        "partition", "missed_restore"]
 CALM_S = 10  # a cluster that must not form gets this long to do so
 
 
@@ -141,6 +142,18 @@ def partition():
         return "heals"
 
 
+def missed_restore():
+    """After a restore to one member, the old volumes are the majority."""
+    with world_of("xcc", True) as world:
+        world.config_maps["etcd-restored"] = {"ID": "a"}
+        (world.folder / "volumes/etcd-0/restored-a").touch()
+        world.launch([1, 2], "replicas=3")
+        world.run_until(lambda: all("older than the last restore" in pod.log() for pod in world.pods.values()), "waiting Pods")
+        world.upgrade("replicas=3")
+        assert world.cluster in other[1].keys and len(world.files("*/before-a/original")) == 2
+        return "serves"
+
+
 def draw(dice):
     count = dice.choice([1, 3, 3, 3, 5, 5])
     groups = "".join(f"{number}{dice.choice(['', ','])}" for number in dice.sample(range(count), count)).rstrip(",")
@@ -148,8 +161,9 @@ def draw(dice):
 
 
 def attempt(start):
+    story = {"partition": partition, "missed_restore": missed_restore}.get(start)
     try:
-        print("ok", start, partition() if start == "partition" else explore(*start.split(":")), flush=True)
+        print("ok", start, story() if story else explore(*start.split(":")), flush=True)
     except AssertionError as error:
         fail(f"{start}: {error}")
 
