@@ -11,11 +11,12 @@
  *     x                       cancel that call          p                       stop or resume the core
  *     b  KEY                  put a large value         t                       a second passes
  *     w  PATH                 open a WebSocket          f  TEXT                 a message on it
+ *     o  PATH                 POST with an open body    k  TEXT                 a chunk of it
  *
- * Requests carry the token of the last login that was answered in JSON. */
-#include "base/buf.h"
-#include "base/check.h"
+ * Requests carry the token of the last login that was answered in JSON. If the input begins with an
+ * exclamation mark, the member serves only the host "m" and the origin "http://o". */
 #include "front_member.h"
+#include "steps.h"
 #include "wire/splice.h"
 
 #include <sys/socket.h>
@@ -26,8 +27,6 @@
 #define PASSES_MAX        500 /* after one step */
 #define LARGE_VALUE_BYTES 12000
 #define SHORT_BYTES_MAX   126 /* HPACK writes such a length in one byte */
-
-enum { DATA = 0, HEADERS = 1, RST_STREAM = 3, END_STREAM = 1, END_HEADERS = 4 };
 
 struct connection {
     int fd;          /* -1: closed */
@@ -42,43 +41,22 @@ struct clients {
     struct buf out, token;
 };
 
-static struct bytes take_until(struct bytes *text, struct bytes separator)
-{
-    const uint8_t *at =
-        text->len ? memmem(text->data, text->len, separator.data, separator.len) : NULL;
-    struct bytes taken = bytes_of(text->data, at ? (size_t)(at - text->data) : text->len);
-    *text = at ? bytes_skip(*text, taken.len + separator.len) : BYTES_LIT("");
-    return taken;
-}
-
 /* ── Writing ────────────────────────────────────────────────────────────────────────────────── */
-
-static void put(struct clients *self, struct bytes bytes)
-{
-    CHECK(err_ok(buf_append(&self->out, bytes)));
-}
-
-static void put_number(struct clients *self, uint64_t number, size_t len)
-{
-    uint8_t bytes[8];
-    bytes_put_be64(bytes, number);
-    put(self, bytes_of(bytes + sizeof(bytes) - len, len));
-}
 
 static void put_frame_head(struct clients *self, size_t len, unsigned type, unsigned flags,
                            uint32_t stream)
 {
-    put_number(self, len, 3);
-    put_number(self, type << 8 | flags, 2);
-    put_number(self, stream, 4);
+    append_number(&self->out, len, 3);
+    append_number(&self->out, type << 8 | flags, 2);
+    append_number(&self->out, stream, 4);
 }
 
 static void put_message(struct clients *self, const struct connection *to, struct bytes message,
                         unsigned flags)
 {
     put_frame_head(self, 5 + message.len, DATA, flags, to->stream);
-    put_number(self, message.len, 5);
-    put(self, message);
+    append_number(&self->out, message.len, 5);
+    append(&self->out, message);
 }
 
 static void put_call(struct clients *self, struct connection *to, struct bytes path,
@@ -86,7 +64,7 @@ static void put_call(struct clients *self, struct connection *to, struct bytes p
 {
     /* The preface, empty SETTINGS, and no more than the first windows of 64 KiB. */
     if (to->stream == 0)
-        put(self, BYTES_LIT("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"));
+        append(&self->out, H2_PREFACE);
     to->stream += to->stream ? 2 : 1;
     const struct bytes fields[][2] = {{BYTES_LIT(":method"), BYTES_LIT("POST")},
                                       {BYTES_LIT(":scheme"), BYTES_LIT("http")},
@@ -99,10 +77,10 @@ static void put_call(struct clients *self, struct connection *to, struct bytes p
         len += 3 + fields[i][0].len + fields[i][1].len;
     put_frame_head(self, len, HEADERS, END_HEADERS, to->stream);
     for (size_t i = 0; i < count; i++) {
-        put_number(self, fields[i][0].len, 2); /* behind the zero of a literal field */
-        put(self, fields[i][0]);
-        put_number(self, fields[i][1].len, 1);
-        put(self, fields[i][1]);
+        append_number(&self->out, fields[i][0].len, 2); /* behind the zero of a literal field */
+        append(&self->out, fields[i][0]);
+        append_number(&self->out, fields[i][1].len, 1);
+        append(&self->out, fields[i][1]);
     }
     put_message(self, to, message, flags);
 }
@@ -120,9 +98,9 @@ static void put_large_value(struct clients *self, struct connection *to, struct 
 
 static void put_request(struct clients *self, struct bytes text)
 {
-    put(self, take_until(&text, BYTES_LIT(" ")));
-    put(self, BYTES_LIT(" "));
-    put(self, take_until(&text, BYTES_LIT(" ")));
+    append(&self->out, take_until(&text, BYTES_LIT(" ")));
+    append(&self->out, BYTES_LIT(" "));
+    append(&self->out, take_until(&text, BYTES_LIT(" ")));
     const char *type = bytes_has_prefix(text, BYTES_LIT("{")) ? "json" : "x-www-form-urlencoded";
     CHECK(err_ok(buf_printf(&self->out,
                             " HTTP/1.1\r\nHost: m\r\nContent-Type: application/%s\r\n"
@@ -131,27 +109,38 @@ static void put_request(struct clients *self, struct bytes text)
     if (self->token.len)
         CHECK(err_ok(buf_printf(&self->out, "Authorization: %.*s\r\n", (int)self->token.len,
                                 (const char *)self->token.data)));
-    put(self, BYTES_LIT("\r\n"));
-    put(self, text);
+    append(&self->out, BYTES_LIT("\r\n"));
+    append(&self->out, text);
 }
 
 static void put_handshake(struct clients *self, struct bytes path)
 {
-    put(self, BYTES_LIT("GET "));
-    put(self, path);
-    put(self, BYTES_LIT(" HTTP/1.1\r\nHost: m\r\nUpgrade: websocket\r\nConnection: upgrade\r\n"
-                        "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: k\r\nCookie: token="));
-    put(self, buf_bytes(&self->token));
-    put(self, BYTES_LIT("\r\n\r\n"));
+    append(&self->out, BYTES_LIT("GET "));
+    append(&self->out, path);
+    append(&self->out,
+           BYTES_LIT(" HTTP/1.1\r\nHost: m\r\nUpgrade: websocket\r\nConnection: upgrade\r\n"
+                     "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: k\r\nCookie: token="));
+    append(&self->out, buf_bytes(&self->token));
+    append(&self->out, BYTES_LIT("\r\n\r\n"));
+}
+
+static void put_open_post(struct clients *self, struct bytes path)
+{
+    append(&self->out, BYTES_LIT("POST "));
+    append(&self->out, path);
+    append(&self->out, BYTES_LIT(" HTTP/1.1\r\nHost: m\r\nExpect: 100-continue\r\n"
+                                 "Transfer-Encoding: chunked\r\nAuthorization: "));
+    append(&self->out, buf_bytes(&self->token));
+    append(&self->out, BYTES_LIT("\r\n\r\n"));
 }
 
 static void put_text_frame(struct clients *self, struct bytes text)
 {
-    put_number(self, 0x8180 | (text.len < 126 ? text.len : 126), 2);
+    append_number(&self->out, 0x8180 | (text.len < 126 ? text.len : 126), 2);
     if (text.len >= 126)
-        put_number(self, text.len, 2);
-    put_number(self, 0, 4); /* the mask */
-    put(self, text);
+        append_number(&self->out, text.len, 2);
+    append_number(&self->out, 0, 4); /* the mask */
+    append(&self->out, text);
 }
 
 /* ── Reading ────────────────────────────────────────────────────────────────────────────────── */
@@ -211,7 +200,7 @@ static void take_step(struct clients *self, uint8_t kind, struct connection *to,
         break;
     case 'x':
         put_frame_head(self, 4, RST_STREAM, 0, to->stream);
-        put_number(self, 0, 4);
+        append_number(&self->out, 0, 4);
         break;
     case 'b':
         put_large_value(self, to, rest);
@@ -224,6 +213,12 @@ static void take_step(struct clients *self, uint8_t kind, struct connection *to,
         break;
     case 'f':
         put_text_frame(self, rest);
+        break;
+    case 'o':
+        put_open_post(self, rest);
+        break;
+    case 'k':
+        append_chunk(&self->out, rest);
         break;
     case 'c':
         hang_up(to);
@@ -238,7 +233,7 @@ static void take_step(struct clients *self, uint8_t kind, struct connection *to,
         lone_member_skip(self->member, 1000);
         break;
     default:
-        put(self, rest);
+        append(&self->out, rest);
     }
 }
 
@@ -256,12 +251,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct clients self = {.member = lone_member_new()};
+    struct clients self = {.member = lone_member_new(size > 0 && data[0] == '!')};
     for (unsigned i = 0; i < CONNECTIONS; i++)
         self.connections[i].fd = -1;
     struct bytes input = bytes_of(data, size);
     for (unsigned steps = 0; input.len > 0 && steps < STEPS_MAX; steps++) {
-        struct bytes step = take_until(&input, BYTES_LIT("\n%"));
+        struct bytes step = take_until(&input, STEP_SEPARATOR);
         if (step.len < 2)
             continue;
         struct connection *to = &self.connections[step.data[1] % CONNECTIONS];

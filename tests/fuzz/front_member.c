@@ -183,9 +183,10 @@ static void snapshot_begun(uint64_t bytes, const char *version)
 {
 }
 
-static void make_front(struct lone_member *self)
+static void make_front(struct lone_member *self, bool has_lists)
 {
     static const char *const all[] = {"*", NULL};
+    static const char *const hosts[] = {"m", NULL}, *const origins[] = {"http://o", NULL};
     bounds_init(&self->bounds, 1, 0); /* the smallest */
     mvcc_range_room_init(&self->sort_room, self->bounds.sort_bytes);
     mailbox_init(&self->inbox.batches, NULL, NULL);
@@ -217,8 +218,8 @@ static void make_front(struct lone_member *self)
                                                      .bcrypt_cost = BCRYPT_COST,
                                                      .serves_v2 = true},
                                         .gateway = true,
-                                        .cors = all,
-                                        .host_whitelist = all};
+                                        .cors = has_lists ? origins : all,
+                                        .host_whitelist = has_lists ? hosts : all};
     CHECK(err_ok(front_new(&config, &self->front)));
 }
 
@@ -227,7 +228,7 @@ static bool is_ready(const struct replica_view *view)
     return view->is_published && view->version.minor == 7 && view->auth_standing.may_enable;
 }
 
-struct lone_member *lone_member_new(void)
+struct lone_member *lone_member_new(bool has_lists)
 {
     static bool is_registered;
     if (!is_registered)
@@ -239,7 +240,7 @@ struct lone_member *lone_member_new(void)
     self->now_ms = io_loop_now_ms(self->loop);
     epoch_init(&self->epoch);
     make_replica(self);
-    make_front(self);
+    make_front(self, has_lists);
     const struct replica_view *view = replica_view_get(self->replica);
     for (unsigned passes = 0; !is_ready(view); passes++) {
         CHECK(passes < 1000);

@@ -7,8 +7,8 @@
 
 struct lone_member;
 
-/* Returns once the member leads and serves. */
-struct lone_member *lone_member_new(void);
+/* Returns once the member leads and serves. has_lists: of allowed hosts and origins. */
+struct lone_member *lone_member_new(bool has_lists);
 /* Checks that the clients have left nothing behind. */
 void lone_member_free(struct lone_member *self);
 /* The client's end of a new connection. It never blocks. */

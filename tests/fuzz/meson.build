@@ -33,6 +33,11 @@ fuzz_targets += {'rpc_target': [files('rpc_target.c'), [rpc_dep]]}
 fuzz_targets += {'rpc_websocket': [files('rpc_websocket.c'), [websocket_dep], 5000]}
 fuzz_targets += {'raft_step': [files('raft_step.c'), [raft_dep, doubles_dep]]}
 fuzz_targets += {'tls_certificate': [files('tls_certificate.c'), [tls_dep]]}
+fuzz_targets += {'tls_chain': [files('tls_chain.c'), [tls_dep], 500]}
+fuzz_targets += {'tls_records': [files('tls_records.c'), [tls_dep], 100]}
+foreach name : ['rpc_framing', 'rpc_limits', 'rpc_open_body']
+  fuzz_targets += {name: [files(name + '.c'), [websocket_dep], 2000]}
+endforeach
 fuzz_targets += {'wire_decode': [files('wire_decode.c'), [wire_test_dep]]}
 fuzz_targets += {'wire_json': [files('wire_json.c'), [wire_test_dep]]}
 fuzz_targets += {'wire_json_tree': [files('wire_json_tree.c'), [wire_dep], 5000]}
@@ -52,7 +57,7 @@ fuzz_targets += {'state_snapshot_stream': [files('state_snapshot_stream.c'), [st
 foreach name : ['mvcc_checkpoint', 'mvcc_rows', 'mvcc_segment']
   fuzz_targets += {name: [files(name + '.c'), [mvcc_dep]]}
 endforeach
-foreach name : ['rpc_client', 'rpc_framing', 'rpc_http1', 'rpc_http2']
+foreach name : ['rpc_client', 'rpc_http1', 'rpc_http2']
   fuzz_targets += {name: [files(name + '.c'), [rpc_dep]]}
 endforeach
 

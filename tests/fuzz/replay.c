@@ -18,14 +18,13 @@
 #include <unistd.h>
 
 #define INPUT_BYTES_MAX ((size_t)64 * 1024)
-#define SEEDS_MAX       4096
 #define EDITS_MAX       8
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 /* The sanitizers call this before they end the process; absent in plain builds. */
 __attribute__((weak)) void __sanitizer_set_death_callback(void (*callback)(void));
 
-static struct buf seeds[SEEDS_MAX];
+static struct buf *seeds;
 static unsigned seed_count;
 static uint8_t input[INPUT_BYTES_MAX];
 static size_t input_len;
@@ -71,49 +70,32 @@ static bool seed_read(const char *folder, const char *name)
     int fd = open(path, O_RDONLY);
     if (fd < 0)
         return false;
-    struct buf *seed = &seeds[seed_count];
-    buf_init(seed, INPUT_BYTES_MAX);
-    ssize_t n = -1;
-    if (err_ok(buf_reserve(seed, INPUT_BYTES_MAX)))
-        n = read(fd, seed->data, INPUT_BYTES_MAX);
+    ssize_t n = read(fd, input, INPUT_BYTES_MAX);
     close(fd);
-    if (n < 0) {
-        buf_done(seed);
-        return false;
-    }
-    seed->len = (size_t)n;
-    seed_count++;
-    return true;
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
+    return n >= 0 && err_ok(buf_append(&seeds[seed_count++], bytes_of(input, (size_t)n)));
 }
 
 /* In the order of their names: a folder's own order differs from machine to machine. */
 static void seeds_read(const char *folder)
 {
-    static char *names[SEEDS_MAX];
-    unsigned count = 0;
-    DIR *dir = opendir(folder);
-    if (!dir)
+    struct dirent **entries;
+    int count = scandir(folder, &entries, NULL, alphasort);
+    if (count <= 0)
         return;
-    for (struct dirent *entry; (entry = readdir(dir)) && count < SEEDS_MAX;)
-        if (entry->d_name[0] != '.')
-            names[count++] = strdup(entry->d_name);
-    closedir(dir);
-    qsort(names, count, sizeof(names[0]), by_name);
-    for (unsigned i = 0; i < count; i++) {
-        if (!seed_read(folder, names[i]))
-            fprintf(stderr, "no seed: %s/%s\n", folder, names[i]);
-        free(names[i]);
+    seeds = calloc((size_t)count, sizeof(*seeds));
+    CHECK(seeds);
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        if (name[0] != '.' && !seed_read(folder, name))
+            fprintf(stderr, "no seed: %s/%s\n", folder, name);
+        free(entries[i]);
     }
+    free(entries);
 }
 
 static void insert(size_t at, const uint8_t *data, size_t n)
 {
-    if (n > INPUT_BYTES_MAX - input_len)
+    if (n == 0 || n > INPUT_BYTES_MAX - input_len)
         return;
     memmove(input + at + n, input + at, input_len - at);
     memcpy(input + at, data, n);
@@ -160,7 +142,7 @@ static void edit(struct prng *prng)
             struct buf *other = &seeds[prng_below(prng, seed_count)];
             size_t from = other->len ? prng_below(prng, other->len) : 0;
             input_len = at;
-            insert(at, other->data + from, other->len - from);
+            insert(at, bytes_skip(buf_bytes(other), from).data, other->len - from);
         }
     }
 }
@@ -202,5 +184,6 @@ int main(int argc, char **argv)
     printf("%u seeds, %llu mutations\n", seed_count, (unsigned long long)mutations);
     while (seed_count)
         buf_done(&seeds[--seed_count]);
+    free(seeds);
     return 0;
 }

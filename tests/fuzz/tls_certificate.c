@@ -1,5 +1,6 @@
-/* Any bytes as a file of certificates or revocations, and as the certificate of the other end. That
- * certificate is trusted here, so that the checks behind the chain see it. */
+/* Any bytes as a file of certificates or revocations, and as the certificates of the other end. The
+ * last one is trusted here, so that the checks behind the chain see a lone certificate. Mutations
+ * break signatures, so longer paths are left to tls_chain.c. */
 #include "base/check.h"
 #include "tls/verify.h"
 
@@ -9,7 +10,9 @@ static void judge(STACK_OF(X509) * shown, const char *host)
 {
     static const char *const names[] = {"m", NULL}, *const hosts[] = {"::1", "b.a.test", NULL};
     static const struct tls_settings settings = {.allowed_names = names, .allowed_hosts = hosts};
-    const struct tls_rules rules = {.settings = &settings, .trusted = shown, .host = host};
+    STACK_OF(X509) *trusted = sk_X509_new_null();
+    CHECK(sk_X509_push(trusted, sk_X509_value(shown, sk_X509_num(shown) - 1)));
+    const struct tls_rules rules = {.settings = &settings, .trusted = trusted, .host = host};
     STACK_OF(X509) *chain = NULL;
     struct tls_reason reason = {""};
     struct buf AUTO(buf_done) dns_names;
@@ -20,6 +23,7 @@ static void judge(STACK_OF(X509) * shown, const char *host)
         !err_ok(tls_verify_address(sk_X509_value(shown, 0), &from, &dns_names, &reason)))
         CHECK(reason.text[0] && !strpbrk(reason.text, "\r\n\033"));
     sk_X509_pop_free(chain, X509_free);
+    sk_X509_free(trusted);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -32,11 +36,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (err_ok(tls_contents_parse_crls(&contents, &file, &reason)))
         return 0;
     if (!err_ok(tls_contents_parse_certs(&contents, &file, &reason))) {
-        X509 *cert = d2i_X509(NULL, &data, (long)size);
-        if (!cert)
-            return 0;
-        CHECK(sk_X509_unshift(contents.certs, cert));
+        const uint8_t *end = data + size;
+        for (X509 *cert; (cert = d2i_X509(NULL, &data, end - data));)
+            CHECK(sk_X509_push(contents.certs, cert));
     }
+    if (sk_X509_num(contents.certs) <= 0)
+        return 0;
     judge(contents.certs, NULL);
     judge(contents.certs, "b.a.test");
     return 0;

@@ -5,6 +5,8 @@
 #include "support.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
+#include "wire/json_excerpt.h"
+#include "wire/json_tree.h"
 #include "wire/splice.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -33,6 +35,18 @@ static void read_kv(struct bytes in)
     }
 }
 
+/* The audit log quotes refused requests too. No request may break its line of JSON. */
+static void quote(const ProtobufCMessage *msg, struct arena *arena)
+{
+    static const char *const names[] = {"key", "name", "ID", "lease", "target", "peerURLs", NULL};
+    struct buf AUTO(buf_done) line = {0};
+    const struct json *tree;
+    bool is_whole;
+    CHECK(err_ok(wire_json_write_excerpt(msg, names, 200, &line, &is_whole)));
+    CHECK(!memchr(line.data, '\n', line.len));
+    CHECK(err_ok(json_read_first(buf_bytes(&line), 100, arena, &tree)));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 2)
@@ -54,6 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (err_ok(wire_decode(descriptor, in, &arena, &opts, &msg, &canonical))) {
         struct bytes out = wire_encode_arena(msg, &arena);
         CHECK(canonical == bytes_equal(in, out));
+        quote(msg, &arena);
         opts.arena_factor = 64;
         CHECK(err_ok(wire_decode(descriptor, out, &arena, &opts, &msg, &canonical)));
         CHECK(canonical && bytes_equal(out, wire_encode_arena(msg, &arena)));
