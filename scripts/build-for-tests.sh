@@ -39,7 +39,7 @@ tsan) configure_checked "" -Db_sanitize=thread -Dpauses=true ;;
 bugs) configure -Dbugs=true -Dlto=false ;;
 fuzz)
     export CC=clang-14
-    configure -Dfuzz=true -Db_lundef=false
+    configure_checked "" -Dfuzz=true
     ;;
 coverage)
     # The counters lie in a mapped file (%c), because members end by signals, and all processes of

@@ -13,14 +13,11 @@ from pathlib import Path
 from tiers import ROOT, introspect
 
 
-def line_counts(build: Path) -> dict[Path, dict[int, bool]]:
+def line_counts(build: Path, programs: list[str], profiles: Path) -> dict[Path, dict[int, bool]]:
     """For each file below src/, whether each line with code has run in any program."""
     merged = build / "merged.profdata"
     subprocess.run(["llvm-profdata-14", "merge", "--sparse", "--failure-mode=all", "-o", str(merged),
-                    str(build / "profiles")], check=True)
-    programs = [target["filename"][0] for target in introspect(build, "targets")
-                if target["type"] in ("executable", "shared library") and "/src/" in target["defined_in"]
-                and Path(target["filename"][0]).exists()]
+                    str(profiles)], check=True)
     report = subprocess.run(["llvm-cov-14", "export", "--format=lcov", "--skip-functions", f"--instr-profile={merged}",
                              programs[0], *("--object=" + program for program in programs[1:])],
                             check=True, stdout=subprocess.PIPE, text=True).stdout
@@ -39,7 +36,10 @@ def line_counts(build: Path) -> dict[Path, dict[int, bool]]:
 
 def main() -> None:
     build = Path(sys.argv[1]).resolve()
-    files = line_counts(build)
+    programs = [target["filename"][0] for target in introspect(build, "targets")
+                if target["type"] in ("executable", "shared library") and "/src/" in target["defined_in"]
+                and Path(target["filename"][0]).exists()]
+    files = line_counts(build, programs, build / "profiles")
     folders: dict[str, list[bool]] = collections.defaultdict(list)
     stretches = []
     for path, lines in sorted(files.items()):
