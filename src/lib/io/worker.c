@@ -15,7 +15,7 @@
 struct io_workers {
     pthread_mutex_t lock;
     pthread_cond_t posted;
-    struct io_job *first, **end;
+    struct list queue;
     unsigned busy_count, queued_count;
     bool stopping, grows;
     pthread_mutex_t returning; /* guards `drop`, and is held while a job is posted to its loop */
@@ -47,20 +47,25 @@ static void job_do(struct io_workers *self, struct io_job *job)
     pthread_mutex_unlock(&self->returning);
 }
 
+static struct io_job *take_job(struct io_workers *self)
+{
+    struct list *node = list_pop(&self->queue);
+    if (!node)
+        return NULL;
+    self->queued_count--;
+    return LIST_ENTRY(node, struct io_job, node);
+}
+
 static void *worker_main(void *ctx)
 {
     struct io_workers *self = ctx;
     pthread_mutex_lock(&self->lock);
     for (;;) {
-        while (!self->first && !self->stopping)
+        while (list_empty(&self->queue) && !self->stopping)
             pthread_cond_wait(&self->posted, &self->lock);
-        struct io_job *job = self->first;
+        struct io_job *job = take_job(self);
         if (!job)
             break;
-        self->first = job->next;
-        if (!self->first)
-            self->end = &self->first;
-        self->queued_count--;
         self->busy_count++;
         pthread_mutex_unlock(&self->lock);
         job_do(self, job);
@@ -85,7 +90,7 @@ static err workers_new(unsigned threads, void *(*run)(void *), struct io_workers
     pthread_mutex_init(&self->lock, NULL);
     pthread_mutex_init(&self->returning, NULL);
     pthread_cond_init(&self->posted, NULL);
-    self->end = &self->first;
+    list_init(&self->queue);
     for (unsigned i = 0; i < threads; i++) {
         if (pthread_create(&self->threads[i], NULL, run, self)) {
             io_workers_free(self);
@@ -124,7 +129,7 @@ void io_workers_free(struct io_workers *self)
     pthread_mutex_unlock(&self->lock);
     for (unsigned i = 0; i < self->thread_count; i++)
         CHECK(pthread_join(self->threads[i], NULL) == 0);
-    CHECK(!self->first);
+    CHECK(list_empty(&self->queue));
     pthread_cond_destroy(&self->posted);
     pthread_mutex_destroy(&self->returning);
     pthread_mutex_destroy(&self->lock);
@@ -164,10 +169,8 @@ void io_workers_abandon(struct io_workers *self, void (*drop)(struct io_job *job
     pthread_mutex_unlock(&self->returning);
 
     pthread_mutex_lock(&self->lock);
-    for (struct io_job *job; (job = self->first);) {
-        self->first = job->next;
+    for (struct io_job *job; (job = take_job(self));)
         drop(job);
-    }
     bool is_busy = self->busy_count > 0;
     pthread_mutex_unlock(&self->lock);
 
@@ -177,10 +180,8 @@ void io_workers_abandon(struct io_workers *self, void (*drop)(struct io_job *job
 
 void io_workers_post(struct io_workers *self, struct io_job *job)
 {
-    job->next = NULL;
     pthread_mutex_lock(&self->lock);
-    *self->end = job;
-    self->end = &job->next;
+    list_push(&self->queue, &job->node);
     self->queued_count++;
     /* If the system gives no thread, the job waits for one of the others. */
     if (self->grows && self->busy_count + self->queued_count > self->thread_count &&
@@ -189,6 +190,16 @@ void io_workers_post(struct io_workers *self, struct io_job *job)
         self->thread_count++;
     pthread_cond_signal(&self->posted);
     pthread_mutex_unlock(&self->lock);
+}
+
+bool io_workers_withdraw(struct io_workers *self, struct io_job *job)
+{
+    pthread_mutex_lock(&self->lock);
+    bool was_queued = !list_empty(&job->node);
+    list_remove(&job->node);
+    self->queued_count -= was_queued;
+    pthread_mutex_unlock(&self->lock);
+    return was_queued;
 }
 
 unsigned io_workers_queued(struct io_workers *self)

@@ -3,7 +3,7 @@
  * loop as a task (or is simply over, where it names none).
  * Thread: post any; `work` on a worker, `done` on the loop.
  * Owns: its threads. A job lies inside its poster's object and must live until it has come back;
- * it cannot be cancelled: whoever loses interest marks the object and frees it in `done`. */
+ * once it has begun, whoever loses interest marks the object and frees it in `done`. */
 #pragma once
 
 #include "io/loop.h"
@@ -12,7 +12,7 @@ struct io_workers;
 
 struct io_job {
     struct io_task task; /* io's own */
-    struct io_job *next; /* io's own */
+    struct list node;    /* io's own */
     void (*work)(struct io_job *self);
     void (*done)(struct io_job *self); /* on `loop`; NULL: nothing comes back */
     struct io_loop *loop;
@@ -32,5 +32,7 @@ void io_workers_free(struct io_workers *self);
  * still busy in the process, it does wait. NULL is fine. */
 void io_workers_abandon(struct io_workers *self, void (*drop)(struct io_job *job));
 void io_workers_post(struct io_workers *self, struct io_job *job);
+/* Returns true if no thread had taken the posted job yet. It is then neither done nor sent back. */
+bool io_workers_withdraw(struct io_workers *self, struct io_job *job);
 /* How many jobs wait for a thread. */
 unsigned io_workers_queued(struct io_workers *self);

@@ -8,9 +8,6 @@
 
 #include <stdlib.h>
 
-/* Cancelled fetches stay in the workers' queue. If the disk hangs and clients keep trying, the loop
- * reads for itself once they take this much, which slows the clients down and bounds the memory. */
-#define QUEUED_BYTES_MAX ((size_t)16 << 20)
 /* The log's syncs and the store's flushes queue behind our reads, so all fetches together give the
  * disk about this much work at a time. */
 #define BATCH_NS        (12 * NS_PER_MS)
@@ -21,22 +18,17 @@
 struct fetch {
     struct io_job job;
     struct fetcher *fetcher;
+    struct io_workers *workers; /* may be gone once the fetch has begun */
     struct epoch *epoch;
     const struct revlog *log;
-    atomic_bool cancelled;
+    atomic_bool has_begun, cancelled;
     bool found_damage; /* the worker's, until the job has come back */
     unsigned count;
     struct revlog_want wants[];
 };
 
-static atomic_size_t queued_bytes;
 static atomic_uint batch_reads = BATCH_READS_MIN;
 static atomic_uint running_count; /* of fetches, which share batch_reads */
-
-static size_t fetch_bytes(unsigned count)
-{
-    return sizeof(struct fetch) + count * sizeof(struct revlog_want);
-}
 
 /* ── On the worker ──────────────────────────────────────────────────────────────────────────── */
 
@@ -98,6 +90,7 @@ static void await_want(struct fetch *self, struct epoch_slot *slot, uint64_t wid
 static void fetch_work(struct io_job *job)
 {
     struct fetch *self = LIST_ENTRY(job, struct fetch, job);
+    self->has_begun = true;
     struct epoch_slot *slot = epoch_thread_slot(self->epoch);
     uint64_t widened_seq = first_widened(self, slot);
     running_count++;
@@ -128,7 +121,6 @@ static void fetch_done(struct io_job *job)
         if (fetcher->wake)
             fetcher->wake(fetcher);
     }
-    queued_bytes -= fetch_bytes(self->count);
     free(self);
 }
 
@@ -136,35 +128,34 @@ static void fetch_start(struct revlog_reader *reader, const struct revlog_slice 
 {
     struct fetcher *fetcher = LIST_ENTRY(reader, struct fetcher, reader);
     const struct fetcher_config *config = fetcher->config;
-    struct fetch *self = calloc(1, fetch_bytes(slice->want_count));
+    struct fetch *self = calloc(1, sizeof(*self) + slice->want_count * sizeof(self->wants[0]));
     CHECK(self && !fetcher->fetch);
     self->job = (struct io_job){.work = fetch_work, .done = fetch_done, .loop = config->loop};
     self->fetcher = fetcher;
+    self->workers = config->workers;
     self->epoch = config->epoch;
     self->log = slice->log;
     self->count = slice->want_count;
     memcpy(self->wants, slice->wants, self->count * sizeof(self->wants[0]));
-    queued_bytes += fetch_bytes(self->count);
     fetcher->fetch = self;
     io_workers_post(config->workers, &self->job);
-}
-
-static bool are_resident(struct pages_memo *memo, struct bytes map, struct bytes part,
-                         uint64_t now_ms)
-{
-    return pages_are_resident(memo, map, part, now_ms) || queued_bytes >= QUEUED_BYTES_MAX;
 }
 
 void fetcher_init(struct fetcher *self, const struct fetcher_config *config,
                   void (*wake)(struct fetcher *self))
 {
-    static const struct revlog_reader_ops ops = {are_resident, fetch_start, clock_mono_ns};
+    static const struct revlog_reader_ops ops = {pages_are_resident, fetch_start, clock_mono_ns};
     *self = (struct fetcher){.reader.ops = &ops, .config = config, .wake = wake};
 }
 
+/* The queue holds at most one fetch for each fetcher, so the bounds on requests also bound it while
+ * the disk hangs and clients keep trying. */
 void fetcher_cancel(struct fetcher *self)
 {
-    if (self->fetch)
-        self->fetch->cancelled = true;
+    struct fetch *fetch = self->fetch;
+    if (fetch && !fetch->has_begun && io_workers_withdraw(fetch->workers, &fetch->job))
+        free(fetch);
+    else if (fetch)
+        fetch->cancelled = true;
     fetcher_init(self, self->config, self->wake);
 }

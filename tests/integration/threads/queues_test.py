@@ -25,7 +25,7 @@ ETCD, DISK_FAULT = sys.argv[1:3]
 AUTHENTICATE = "/etcdserverpb.Auth/Authenticate"
 KEEP_ALIVE, TIME_TO_LIVE = "/etcdserverpb.Lease/LeaseKeepAlive", "/etcdserverpb.Lease/LeaseTimeToLive"
 CAPACITY = 16384  # of requests in progress, and of questions for the leader
-SMALL_CAPACITY = 4096  # of logins, of the largest fetches, and of messages that a leader holds
+SMALL_CAPACITY = 4096  # of logins, and of messages that a leader holds
 CONNECTIONS = 16
 CLOCK_NOISE_S = 50e-6
 LEASES, MISSING_LEASE, TTL_S = range(1, 65), 99, 3600
@@ -186,7 +186,7 @@ def ended(member, method, code):
 
 
 def lists_wait_for_the_readers(_):
-    """Only the readers hang. The fronts read for the lists that find the queue full."""
+    """Only the readers hang. No front reads in their place, and the lists of clients that give up leave nothing behind."""
     keys, value = 128, b"was cold"  # so many fill a fetch
     with Cluster(ETCD, flags=["--scrub-interval=0", "--election-timeout=50000"]) as cluster, cluster.logs_on_failure():
         member = cluster.members[0]
@@ -199,10 +199,19 @@ def lists_wait_for_the_readers(_):
         with contextlib.ExitStack() as stack, Client(member) as bystander:
             stack.callback(disk.clear)
             disk.set(stall=FETCH)
+            used_kib = []
+            for turn in 1, 2:
+                with contextlib.ExitStack() as impatient:
+                    overfill_workers(impatient, member, RANGE, field(1, b"c") + field(2, b"d"))
+                    bystander.put(b"bystander")
+                wait_for(lambda turn=turn: ended(member, "Range", "Canceled") == turn * 2 * SMALL_CAPACITY, "all have given up")
+                used_kib.append(member.memory_kib())
+            assert used_kib[1] - used_kib[0] < 2 * SMALL_CAPACITY * 3, "each fetch takes 4 KiB: %s" % used_kib
             answers = overfill_workers(stack, member, RANGE, field(1, b"c") + field(2, b"d"))
-            wait_for(lambda: disk.get("stalled") and ended(member, "Range", "OK"), "the queue is full")
+            wait_for(lambda: disk.get("stalled"), "the readers hang")
             bystander.put(b"bystander")
             assert bystander.get(b"bystander").kvs
+            assert ended(member, "Range", "OK") == 1
             disk.clear()
             assert [answer.count(value) for answer in answers] == [keys] * 2 * SMALL_CAPACITY
 
