@@ -1,9 +1,10 @@
 """Orders for clock_shift.c: a wall clock that is wrong, and time that passes in leaps."""
+import contextlib
 import mmap
 import time
 
 FILE_BYTES = 1 << 16
-SHIFT, LEAP_COUNT, LEAPS = range(3)  # places in the file, which holds 64-bit numbers
+SHIFT, HELD, LEAP_COUNT, LEAPS = range(4)  # places in the file, which holds 64-bit numbers
 CLOCK_REALTIME_COARSE = 5  # Linux dates files by it
 DAY_S = 86400
 
@@ -33,6 +34,17 @@ class Clock:
         self.numbers[at] = time.clock_gettime_ns(CLOCK_REALTIME_COARSE)
         self.numbers[at + 1] = self.leapt_s * 10**9
         self.numbers[LEAP_COUNT] += 1
+
+    @contextlib.contextmanager
+    def held(self):
+        """Only leaps move the monotonic clock, so a slow machine runs into no timeout. It stops a moment ahead,
+        because it must never go back."""
+        self.numbers[HELD] = time.monotonic_ns() + 10**9
+        time.sleep(1)
+        try:
+            yield
+        finally:
+            self.numbers[HELD] = 0
 
     def now(self):
         return time.time() + self.leapt_s + self.shift_ns / 1e9

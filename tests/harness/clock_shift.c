@@ -21,7 +21,7 @@
 
 #define NS_PER_S  INT64_C(1000000000)
 #define NAP_NS    (NS_PER_S / 10) /* a thread that waits notices a leap after so long */
-#define LEAPS_MAX 4095
+#define LEAPS_MAX 4094
 
 #define NEXT(name)                           \
     ({                                       \
@@ -33,6 +33,7 @@
 
 static const struct orders {
     _Atomic int64_t shift_ns;
+    _Atomic int64_t held_ns; /* unless 0, the monotonic clock passes it only by leaps */
     _Atomic int64_t leap_count;
     struct {
         int64_t at_ns;    /* by the machine's wall clock */
@@ -81,6 +82,8 @@ static int64_t shift_ns(void)
 int clock_gettime(clockid_t clock, struct timespec *ret_time)
 {
     int r = NEXT(clock_gettime)(clock, ret_time);
+    if (r == 0 && clock == CLOCK_MONOTONIC && orders->held_ns && ns_of(ret_time) > orders->held_ns)
+        *ret_time = timespec_of(orders->held_ns);
     if (r == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_MONOTONIC))
         *ret_time = timespec_of(ns_of(ret_time) + leapt_ns(INT64_MAX) +
                                 (clock == CLOCK_REALTIME ? shift_ns() : 0));

@@ -51,6 +51,7 @@ struct tls_acceptor {
     struct io_timer queue_timer;
     bool queue_timer_set;
     bool newest_is_next;
+    unsigned newest_owed;      /* places that go to the newest connections out of turn */
     uint64_t patient_until_ms; /* no handshake loses its place before */
     uint64_t wary_until_ms;    /* until then, stalled clients are not expected to finish */
     struct list ready;
@@ -200,6 +201,14 @@ static void extend_patience(struct tls_acceptor *self)
         self->patient_until_ms += HANDSHAKE_MS / HANDSHAKES_MAX;
 }
 
+/* While the queue waits for stalled clients, its oldest connections are likely to stall too. They
+ * would soon hold every place that prompt clients leave, and keep further prompt ones out. */
+static void pass_place_on(struct tls_acceptor *self)
+{
+    if (!may_set_aside(self) && self->newest_owed < self->counts[QUEUED])
+        self->newest_owed++;
+}
+
 static void on_handshake_end(struct arrival *self)
 {
     err e = self->socket.error;
@@ -210,6 +219,8 @@ static void on_handshake_end(struct arrival *self)
     }
     if (self->phase == STALLED || has_waited_long(self))
         extend_patience(self->acceptor);
+    else
+        pass_place_on(self->acceptor);
     /* Nothing answers the client's last handshake message. A client with Nagle's algorithm would
      * hold its request back for 40 ms, until the delayed acknowledgement. */
     (void)setsockopt(self->socket.fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
@@ -297,9 +308,12 @@ static bool client_has_left(const struct arrival *self)
 static void begin_next(struct tls_acceptor *self)
 {
     const struct list *queue = &self->arrivals[QUEUED];
-    struct list *node = self->newest_is_next ? queue->prev : queue->next;
+    struct list *node = self->newest_owed || self->newest_is_next ? queue->prev : queue->next;
     struct arrival *arrival = LIST_ENTRY(node, struct arrival, node);
-    self->newest_is_next = !self->newest_is_next;
+    if (self->newest_owed)
+        self->newest_owed--;
+    else
+        self->newest_is_next = !self->newest_is_next;
     if (has_waited_long(arrival) && client_has_left(arrival)) {
         reject(arrival, ERR_CLOSED, "EOF");
         return;

@@ -1,4 +1,7 @@
-"""Clients that are silent, slow or broken hold nobody up. MUTATIONS and SEED in the environment steer `mutations`."""
+"""Clients that are silent, slow or broken hold nobody up. MUTATIONS and SEED in the environment steer `mutations`.
+
+    crowds_test.py ETCD CLOCK_LIBRARY [CASE...]
+"""
 import contextlib
 import os
 import random
@@ -7,12 +10,15 @@ import selectors
 import socket
 import ssl
 import struct
+import sys
 
+from harness.clock import Clock
 from harness.control_groups import can_make_up_a_host, made_up_host
 from harness.tls_rig import CA, Https, Server, both_sides, client_context, main, outcome, pair, tcp
 from harness.verdict import skip
 from harness.waiting import wait_for
 
+CLOCK_LIBRARY = sys.argv.pop(2)
 SETTINGS = both_sides(trusted_ca_file=CA.file, **pair())
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
@@ -101,25 +107,51 @@ def contained():
     return server
 
 
-def a_storm_in_a_container():
-    """More clients pause than 64 MiB have memory for. None is cut off, and a new client gets in meanwhile."""
-    context = client_context(None, None)
-    with contained() as server:
-        clients = [Client(context) for _ in range(800)]
-        connections = [tcp(server.at["client"]) for _ in clients]
-        turns = [client.flights(connection) for client, connection in zip(clients, connections)]
-        waiting = selectors.DefaultSelector()
-        for connection, flights, hello in zip(connections, turns, [next(flights) for flights in turns]):
+class Crowd:
+    """Clients that have sent their first flight, and pause."""
+
+    def __init__(self, server, count):
+        context = client_context(None, None)
+        self.clients = {tcp(server.at["client"]): Client(context) for _ in range(count)}
+        self.waiting = selectors.DefaultSelector()
+        turns = [client.flights(connection) for connection, client in self.clients.items()]
+        for connection, flights, hello in zip(self.clients, turns, [next(flights) for flights in turns]):
             connection.sendall(hello)
-            waiting.register(connection, selectors.EVENT_READ, flights)
-        wait_for(lambda: len(waiting.select(0)) > 512 + 128, "the memory for handshakes is used up")
-        assert outcome(server.at["client"]) == "200"
-        while waiting.get_map():
-            for key, _ in wait_for(lambda: waiting.select(0), "further handshakes begin"):
-                waiting.unregister(key.fileobj).fileobj.sendall(b"".join(key.data))
-        for connection, client in zip(connections, clients):
+            self.waiting.register(connection, selectors.EVENT_READ, flights)
+
+    def begun(self):
+        return len(self.waiting.select(0))
+
+    def finish(self):
+        while self.waiting.get_map():
+            for key, _ in wait_for(lambda: self.waiting.select(1), "further handshakes begin"):
+                self.waiting.unregister(key.fileobj).fileobj.sendall(b"".join(key.data))
+
+    def assert_served(self):
+        for connection, client in self.clients.items():
             client.input.write(until_closed(connection))
             assert client.tls.read().startswith(b"HTTP/1.1 200")
+
+
+def a_storm_in_a_container():
+    """More clients pause than 64 MiB have memory for. None is cut off, and new clients overtake the queued ones."""
+    server = contained()
+    clock = Clock(os.path.join(server.cluster.dir, "clock"), os.path.abspath(CLOCK_LIBRARY))
+    server.environment.update(clock.environment)
+    with server, clock.held():
+        storm = Crowd(server, 800)
+        wait_for(lambda: storm.begun() == 512, lambda: "512 handshakes begin, not %d" % storm.begun())
+        clock.leap(5)
+        wait_for(lambda: storm.begun() > 512 + 128, "the memory for handshakes is used up")
+        newcomers = Crowd(server, 50)
+        while not newcomers.begun():
+            before = storm.begun()
+            clock.leap(1)
+            wait_for(lambda before=before: newcomers.begun() or storm.begun() > before, "one more place is freed")
+        newcomers.finish()
+        storm.finish()
+        newcomers.assert_served()
+        storm.assert_served()
 
 
 def stalled_clients_in_a_container():

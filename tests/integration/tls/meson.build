@@ -1,12 +1,12 @@
 # TLS for clients and between members.
 process_tests += [
   ['tls-clusters', 'essential', [files('clusters_test.py'), etcd_exe]],
-  ['tls-crowds', 'ordinary', [files('crowds_test.py'), etcd_exe, 'silent_and_slow',
+  ['tls-crowds', 'ordinary', [files('crowds_test.py'), etcd_exe, clock_shift, 'silent_and_slow',
     'a_busy_host_finishes_its_handshakes', 'a_few_slow_clients_shield_no_stalled_ones', 'too_many_stall',
     'in_small_pieces', 'stop_during_handshakes', 'mutations'], {'fronts': 32}],
-  ['tls-crowds-contained', 'ordinary', [files('crowds_test.py'), etcd_exe, 'a_storm_in_a_container',
+  ['tls-crowds-contained', 'ordinary', [files('crowds_test.py'), etcd_exe, clock_shift, 'a_storm_in_a_container',
     'stalled_clients_in_a_container'], {'build': 'plain', 'fronts': 32}],
-  ['tls-crowds-memory', 'ordinary', [files('crowds_test.py'), etcd_exe, 'silent_and_slow'],
+  ['tls-crowds-memory', 'ordinary', [files('crowds_test.py'), etcd_exe, clock_shift, 'silent_and_slow'],
     {'build': 'plain', 'fronts': 32}],
   ['tls-expiry', 'ordinary', [files('expiry_test.py'), etcd_exe]],
   ['tls-habits', 'ordinary', [files('habits_test.py'), etcd_exe, 'pings_without_calls', 'uploads_that_expire',
@@ -21,9 +21,9 @@ process_tests += [
     'events_behind_a_full_socket', 'lock_expires_behind_a_full_socket'], {'fronts': 32}],
   ['tls-newest-libraries', 'release', [files('newest_libraries_test.py')], {'build': 'plain'}],
   ['tls-guide', 'release', [files('guide_test.py'), etcd_exe]],
-  ['tls-mutations-long', 'release', [files('crowds_test.py'), etcd_exe, 'mutations'],
+  ['tls-mutations-long', 'release', [files('crowds_test.py'), etcd_exe, clock_shift, 'mutations'],
     long_run + {'env': {'MUTATIONS': '100000', 'SEED': '2'}, 'fronts': 3}],
-  ['tls-mutations-memory', 'release', [files('crowds_test.py'), etcd_exe, 'mutations'],
+  ['tls-mutations-memory', 'release', [files('crowds_test.py'), etcd_exe, clock_shift, 'mutations'],
     long_plain_run + {'env': {'MUTATIONS': '100000', 'SEED': '3'}, 'fronts': 3}],
   # The main cases of other tests again, over TLS.
   ['tls-kv-history', 'ordinary', [files('over_tls.py'), etcdutl_exe, files('../kv/history_test.py'), etcd_exe,
