@@ -86,6 +86,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .front_count = front_count,
         .requests.max_bytes = part_of(REQUEST_BYTES_FULL, room, 1),
         .request_items.max_bytes = REQUESTS_MAX * BOUND_ITEM_BYTES,
+        .request_line.lock = PTHREAD_MUTEX_INITIALIZER,
         .waiting.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
         .lease_items.max_bytes = LEASE_ASKS_MAX * BOUND_ITEM_BYTES,
         .large.lock = PTHREAD_MUTEX_INITIALIZER,
@@ -110,6 +111,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .unread.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
     };
     self->conn_request_bytes = MIN(self->conn_request_bytes, self->requests.max_bytes / 2);
+    list_init(&self->request_line.fronts);
     list_init(&self->large.waiting);
 }
 
@@ -130,6 +132,16 @@ size_t bounds_load(const struct bounds *self, struct shared_bound *bound, size_t
 {
     size_t all_bytes = bytes + shared_bound_update(bound, reported_bytes, bytes);
     return MIN(all_bytes, bytes * self->front_count);
+}
+
+void bound_line_move(struct bound_line *self, struct list *node, bool waits)
+{
+    pthread_mutex_lock(&self->lock);
+    list_remove(node);
+    if (waits)
+        list_push(&self->fronts, node);
+    self->first = list_empty(&self->fronts) ? NULL : self->fronts.next;
+    pthread_mutex_unlock(&self->lock);
 }
 
 bool bounds_are_congested(const struct bounds *self)

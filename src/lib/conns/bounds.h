@@ -22,9 +22,17 @@ struct shared_bound {
 struct large_bound {
     pthread_mutex_t lock;
     size_t max_bytes, used_bytes;
-    struct list waiting; /* connections of all loops, by large_node, in turn */
+    unsigned holder_count; /* messages with memory, also those that are set aside */
+    struct list waiting;   /* connections of all loops, by large_node, in turn */
     uint64_t waiting_since_ms;
     atomic_bool is_paused; /* they wait because of bounds_are_congested; read without the lock */
+};
+
+/* Fronts that wait for more than their equal part of a bound. */
+struct bound_line {
+    pthread_mutex_t lock;
+    struct list fronts;
+    struct list *_Atomic first; /* or NULL; read without the lock */
 };
 
 struct bounds {
@@ -53,6 +61,7 @@ struct bounds {
     /* ── Of all fronts together. However small they are, one request of any size passes. ── */
     /* Requests being worked on, by size and by number. Further calls wait undecoded. */
     struct shared_bound requests, request_items;
+    struct bound_line request_line;
     /* The messages of those calls. Above this, only connections without any are read. */
     struct shared_bound waiting;
     /* Questions about leases at the core, by number. Above this, a stream asks one at a time. */
@@ -76,8 +85,8 @@ struct bounds {
     /* Large HTTP bodies that are being worked on, in place of the two bounds on requests. Above
      * this, new ones fail. */
     struct shared_bound posted;
-    /* Open calls of Maintenance.Snapshot. */
-    atomic_uint snapshot_count;
+    /* Open calls of Maintenance.Snapshot, and those of them that do not wait for a place. */
+    atomic_uint snapshot_count, snapshot_places;
 };
 
 /* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */
@@ -94,6 +103,8 @@ size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, si
  * sum stays below twice the bound, and returns to it as the busy front's requests end. */
 size_t bounds_load(const struct bounds *self, struct shared_bound *bound, size_t *reported_bytes,
                    size_t bytes);
+/* Takes a front's node out of the line, and puts it at the end if the front waits. */
+void bound_line_move(struct bound_line *self, struct list *node, bool waits);
 /* True if the requests in excess of `requests` fill `waiting`, by the fronts' reports. */
 bool bounds_are_congested(const struct bounds *self);
 

@@ -4,7 +4,7 @@
 #include "conns/client_conns.h"
 
 #define PATIENCE_MS 5000
-#define LOOK_MS     500
+#define LOOK_MS     100
 /* A connection that sends less than this in PATIENCE_MS holds others up. */
 #define PACE_BYTES ((size_t)80 << 10)
 
@@ -56,6 +56,7 @@ static void take_memory(struct large_bound *bound, struct large_message *message
     list_remove(&conn->large_node);
     if (!list_empty(&conn->large_waiting))
         list_push(&bound->waiting, &conn->large_node);
+    bound->holder_count++;
     bound->used_bytes += message->bytes;
     conn->large_bytes += message->bytes;
     message->holds_memory = true;
@@ -119,7 +120,8 @@ void large_messages_release(struct large_message *message)
     struct large_bound *bound = lock(conn->set);
     list_remove(&message->node);
     if (message->holds_memory) {
-        bound->used_bytes -= message->bytes;
+        bound->used_bytes -= message->is_aside ? 0 : message->bytes;
+        bound->holder_count--;
         conn->large_bytes -= message->bytes;
     } else if (list_empty(&conn->large_waiting)) {
         list_remove(&conn->large_node);
@@ -169,6 +171,19 @@ static void note_pace(struct large_message *message)
     }
 }
 
+static void make_way(struct large_message *message)
+{
+    struct client_conns *set = message->conn->set;
+    struct large_bound *bound = lock(set);
+    if (bound->holder_count < set->config.bounds->front_count && !bound->is_paused &&
+        next_waiting(bound)) {
+        message->is_aside = true;
+        bound->used_bytes -= message->bytes;
+        give(set, NULL);
+    }
+    unlock(bound);
+}
+
 static bool others_have_waited(const struct client_conns *set)
 {
     struct large_bound *bound = lock(set);
@@ -178,11 +193,14 @@ static bool others_have_waited(const struct client_conns *set)
     return have_waited;
 }
 
-static void end_slow(void *ctx)
+static void look(void *ctx)
 {
     struct client_conns *set = ctx;
     LIST_FOREACH_SAFE (node, after, &set->large.arriving) {
         struct large_message *message = LIST_ENTRY(node, struct large_message, node);
+        if (message->is_slow && !message->is_aside)
+            make_way(message);
+        message->is_slow = true;
         note_pace(message);
         if (message->slow_looks < PATIENCE_MS / LOOK_MS || !others_have_waited(set))
             continue;
@@ -199,7 +217,7 @@ void large_messages_init(struct client_conns *set)
 {
     list_init(&set->large.granted);
     list_init(&set->large.arriving);
-    io_timer_init(&set->large.timer, end_slow, set);
+    io_timer_init(&set->large.timer, look, set);
 }
 
 void large_messages_done(struct client_conns *set)

@@ -4,6 +4,10 @@
  * call that holds memory but sends almost nothing fails once others have waited for five seconds.
  * Nothing is granted while bounds_are_congested.
  *
+ * In a small container, one or two slow uploads would fill the bound. So a slow message that holds
+ * up others is set aside: it goes on outside the bound. That ends once as many messages
+ * hold memory as there are loops.
+ *
  *     waiting ──any loop frees memory──> granted ──its own loop wakes──> arriving
  *
  * Thread: the loop's.  Owns: nothing. */
@@ -25,8 +29,10 @@ struct large_message {
     struct list node; /* in conn.large_waiting, or a list of large_messages */
     struct client_conn *conn;
     struct rpc_call *call;
-    size_t bytes;        /* 0: nothing is asked for */
-    bool holds_memory;   /* under the lock of bounds.large */
+    size_t bytes;      /* 0: nothing is asked for */
+    bool holds_memory; /* under the lock of bounds.large */
+    bool is_slow;      /* it was already arriving at the last look */
+    bool is_aside;
     unsigned slow_looks; /* since its connection last kept the pace */
     uint64_t read_bytes; /* conn.read_bytes at that time */
 };

@@ -17,6 +17,15 @@
 /* An HTTP body up to this size is never refused. */
 #define SMALL_BODY_BYTES ((size_t)64 << 10)
 
+/* Tells the other fronts of this front's requests, and returns the bytes of all. */
+static size_t share_requests(struct front *front)
+{
+    struct admission *self = &front->admission;
+    return self->request_bytes + shared_bound_update(&front->config.bounds->requests,
+                                                     &self->reported_bytes.requests,
+                                                     self->request_bytes);
+}
+
 static size_t request_load(struct front *front)
 {
     struct admission *self = &front->admission;
@@ -48,13 +57,49 @@ void admission_report(struct front *front)
     (void)admission_waiting_load(front);
 }
 
+void admission_leave_line(struct front *front)
+{
+    struct admission *self = &front->admission;
+    if (self->is_in_line)
+        bound_line_move(&front->config.bounds->request_line, &self->line_node, false);
+    self->is_in_line = false;
+}
+
+void admission_take_turns(struct front *front)
+{
+    struct admission *self = &front->admission;
+    struct bounds *bounds = front->config.bounds;
+    bool waits = self->ready && !list_empty(&self->waiting) &&
+                 item_load(front) < bounds->request_items.max_bytes;
+    if (waits != self->is_in_line)
+        bound_line_move(&bounds->request_line, &self->line_node, waits);
+    self->is_in_line = waits;
+    struct list *first = bounds->request_line.first;
+    if (first && first != &self->line_node && share_requests(front) < bounds->requests.max_bytes)
+        io_loop_wake(LIST_ENTRY(first, struct front, admission.line_node)->config.loop);
+}
+
+/* A front is sure of its equal part only for a message that fits into it, together with its entry.
+ * One larger write from each front would overrun the core's window, and time out there. For the
+ * rest of the bound fronts take turns, because a busy one is the first to see its credit return. */
+static bool has_bytes(struct front *front, size_t message_bytes)
+{
+    const struct admission *self = &front->admission;
+    const struct bounds *bounds = front->config.bounds;
+    size_t all_bytes = share_requests(front), max_bytes = bounds->requests.max_bytes;
+    if ((self->request_bytes + 2 * message_bytes) * bounds->front_count < max_bytes)
+        return true;
+    const struct list *first = bounds->request_line.first;
+    return all_bytes < max_bytes && (!first || first == &self->line_node);
+}
+
 static bool has_room(struct front *front, size_t message_bytes)
 {
     const struct bounds *bounds = front->config.bounds;
     size_t items = item_load(front), max_bytes = bounds->requests.max_bytes;
     if (items >= bounds->request_items.max_bytes)
         return false;
-    return request_load(front) < max_bytes ||
+    return has_bytes(front, message_bytes) ||
            (message_bytes <= SMALL_MESSAGE_BYTES &&
             items / BOUND_ITEM_BYTES < max_bytes / SMALL_SHARE_BYTES);
 }

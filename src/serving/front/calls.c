@@ -290,7 +290,9 @@ const struct rpc_handler calls_handler = {
 void calls_admit_waiting(struct front *self)
 {
     self->stage_begin_ns = clock_mono_ns();
+    bool has_admitted = false;
     while (admission_may_admit_waiting(self) && !front_is_late(self)) {
+        has_admitted = true;
         struct request *request =
             LIST_ENTRY(list_pop(&self->admission.waiting), struct request, node);
         struct front_conn *conn = request->conn;
@@ -299,6 +301,8 @@ void calls_admit_waiting(struct front *self)
         serve_message(request, request->raw);
         client_conn_has_output(&conn->base);
     }
+    if (has_admitted)
+        admission_leave_line(self);
     if (!self->admission.held_back ||
         admission_waiting_load(self) > self->config.bounds->waiting.max_bytes / 2)
         return;

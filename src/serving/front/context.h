@@ -50,9 +50,11 @@ struct admission {
     size_t waiting_bytes, resting_bytes;
     struct {
         size_t requests, request_items, waiting, resting;
-    } reported_bytes; /* to the bounds of these names */
-    bool held_back;   /* some connections are not read, because of waiting_bytes */
-    bool ready;       /* replica_view_is_ready has been true */
+    } reported_bytes;      /* to the bounds of these names */
+    struct list line_node; /* in bounds.request_line, under its lock */
+    bool is_in_line;
+    bool held_back; /* some connections are not read, because of waiting_bytes */
+    bool ready;     /* replica_view_is_ready has been true */
 };
 
 struct front {

@@ -109,6 +109,7 @@ static bool run_output(void *ctx)
     front_guard_leave(self);
     to_core_flush(self);
     admission_report(self);
+    admission_take_turns(self);
     large_messages_resume(&self->conns);
     if (self->to_core.holds || !list_empty(&self->awaiting_leader) ||
         !list_empty(&self->admission.waiting))
@@ -232,6 +233,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     to_core_init(self);
     identity_init(&self->identity, &config->identity, config->bounds->token_cache_bytes);
     list_init(&self->admission.waiting);
+    list_init(&self->admission.line_node);
     list_init(&self->jobs);
     list_init(&self->sort_waiters);
     list_init(&self->awaiting_leader);
@@ -256,6 +258,7 @@ void front_close(struct front *self)
     front_guard_enter(self);
     client_conns_close(&self->conns);
     requests_done(self);
+    admission_leave_line(self);
     top_free(TAKE(self->top));
     services_close(self);
     identity_done(&self->identity);

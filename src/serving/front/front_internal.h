@@ -44,6 +44,10 @@ bool admission_may_admit_waiting(struct front *front);
 size_t admission_waiting_load(struct front *front);
 /* Tells the other fronts how much credit this one uses. */
 void admission_report(struct front *front);
+/* The front has admitted waiting calls, or closes: the next front in line has its turn. */
+void admission_leave_line(struct front *front);
+/* At the end of a pass: gets in line if calls wait, and wakes the front that can go on. */
+void admission_take_turns(struct front *front);
 /* For client_conns_config.may_read. */
 bool admission_may_read(struct client_conn *base);
 /* True if three quarters of its connection's credit, or of all credit, are in use. */

@@ -67,7 +67,8 @@ class StalledPut:
 
 
 def a_stalled_upload_holds_up_nobody():
-    cluster, member = lone(memory_mib=512)
+    """Even in 128 MiB, where it fills the memory for such messages."""
+    cluster, member = lone(memory_mib=128)
     with cluster:
         stalled = StalledPut(member)
         with client_at_each_thread(member) as clients:
@@ -77,13 +78,35 @@ def a_stalled_upload_holds_up_nobody():
 
 
 def a_stalled_upload_makes_way_for_other_threads():
-    """In 128 MiB, only one such message can arrive at a time."""
+    """In 128 MiB, as many such messages can arrive at a time as there are threads."""
     cluster, member = lone(memory_mib=128)
     with cluster:
-        stalled = StalledPut(member)
+        stalled = [StalledPut(member) for _ in range(THREADS)]
         with client_at_each_thread(member) as clients:
             call_all(clients, "Put", LARGE_PUT)
-        assert not stalled.can_finish()
+        assert not all(upload.can_finish() for upload in stalled)
+
+
+def large_writes_wait_before_the_core():
+    """A write's timeout runs from its proposal on. So an idle thread admits no large request beyond the limit, which
+    14 of these writes fill. A read shows when it was admitted."""
+    large_read = rpc.RangeRequest(key=LARGE_PUT.key, range_end=b"z" * MIB, serializable=True, count_only=True)
+    cluster, member = lone(memory_mib=256)
+    fault = Fault(member, DISK_FAULT, "member/wal")
+    with cluster, client_at_each_thread(member) as clients:
+        clients[0].put(b"k")
+        fault.set(stall=SYNC)
+        try:
+            puts = []
+            for client in clients[:16]:
+                puts.append(client.kv.Put.future(LARGE_PUT, timeout=PATIENCE_S))
+                wait_for(lambda: member.metric(PUTS_READ) > len(puts), "the write has been read")
+            read = clients[20].kv.Range.future(large_read, timeout=PATIENCE_S)
+            wait_for(lambda: member.metric(PUTS_READ.replace("Put", "Range")), "the read has arrived")
+        finally:
+            fault.clear()
+        assert read.result().count == 1
+        assert all(put.result() for put in puts)
 
 
 def one_connection_gets_more_than_its_threads_part():
@@ -128,6 +151,6 @@ def an_idle_member_gives_its_spares_back():
 ETCD, DISK_FAULT, *ONLY = sys.argv[1:]
 if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
-leave(run_cases([a_stalled_upload_holds_up_nobody, a_stalled_upload_makes_way_for_other_threads,
+leave(run_cases([a_stalled_upload_holds_up_nobody, a_stalled_upload_makes_way_for_other_threads, large_writes_wait_before_the_core,
                  one_connection_gets_more_than_its_threads_part, sorts_take_turns, an_idle_member_gives_its_spares_back],
                 only=ONLY))
