@@ -39,10 +39,14 @@ fi
 rm -rf "$made/image" "$made/image-shell" "$made/image-bitnami" # what the images were built from
 
 [ "$(scripts/version.sh)" = "$version" ] || fail "the checkout changed during the build"
+scripts/packages/sbom.py --list "$made"/* >"$work/libraries"
+refuse_old_libraries "$work/libraries" || fail "a release must know that its libraries are current"
 scripts/packages/sbom.py "$version" "$made"/* >"$work/sbom"
 mv "$work/sbom" "$made/coracle-$version.cdx.json"
+mv "$work/libraries" "$made/coracle-$version-libraries.txt"
 (cd "$made" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
 [ -z "$key" ] || gpg --local-user "$key" --armor --detach-sign "$made/SHA256SUMS"
 mkdir -p "$(dirname "$dest")"
 mv -T "$made" "$dest"
+echo "If you publish it, copy its coracle-$version-libraries.txt to packaging/released-libraries.txt." >&2
 echo "$dest"

@@ -2,7 +2,7 @@
 # For Debian 12 and Ubuntu 24.04, which have no libllhttp: prints the root under which the sources of
 # llhttp lie, and fails if they are missing or unknown. With --fetch it first unpacks them
 # from the package node-llhttp into .deps/llhttp. Installing that package is no way, because it
-# conflicts with every nodejs except Debian's own.
+# conflicts with every nodejs except Debian's own. --knows ROOT only checks the sources there.
 set -eu
 deps=$(cd "$(dirname "$0")/../.." && pwd)/.deps
 
@@ -21,6 +21,10 @@ af384dc4a9e83b4b2ef8a658117a42afa1ee1585344563818ac730604e150f5f  usr/share/llht
 END
 }
 
+if [ "${1:-}" = --knows ]; then
+    is_known "$2"
+    exit
+fi
 if [ "${1:-}" = --fetch ] && ! is_known "$deps/llhttp"; then
     mkdir -p "$deps"
     work=$(mktemp -d "$deps/llhttp.XXXXXX")

@@ -27,6 +27,7 @@ build_in() { # folder, options for meson
     (
         flock 9 # two package scripts may need the same build at once
         [ -f "$build/build.ninja" ] || meson setup "$@" -Dtests=false --buildtype=release -Db_pie=true 9<&-
+        remove_outdated_programs
         # dash would replace the subshell by its last command, and so give the lock up with the descriptor.
         ninja -C "$build" 9<&- || exit
     ) 9<"$build"
@@ -55,10 +56,38 @@ build_for_images() {
         scripts/packages/sysroot-arm64.sh --update >/dev/null
         set -- build-static-arm64 --cross-file "$sysroot/cross.ini"
     fi
-    # A package must get the newest OpenSSL and libcurl, and Meson looks for them only when it configures.
+    # A package must get the newest libraries, and Meson looks for them only when it configures.
     scripts/packages/openssl.sh --update >/dev/null
+    scripts/packages/wslay.sh --update >/dev/null
     [ ! -f "$1/build.ninja" ] || flock -o "$1" ninja -C "$1" reconfigure
     build_in "$@" -Dstatic=true
+    scripts/packages/licenses.sh "$build" "$work/linked"
+    refuse_old_libraries "$work/linked/VERSIONS" ||
+        echo "${0##*/}: going on with libraries that may lack security fixes" >&2
+}
+
+# dpkg gives a library the time at which Debian built it, so Ninja can overlook an update.
+remove_outdated_programs() {
+    for map in "$build"/src/cmd/*.map; do
+        [ -f "$map" ] || continue
+        changed=$(sed -n 's|^LOAD /|/|p' "$map" | sort -u | while read -r file; do
+            [ ! -e "$file" ] || find -L "$file" -cnewer "$map"
+        done)
+        [ -z "$changed" ] || rm -f "${map%.map}"
+    done
+}
+
+# Exits if a library has an update. Returns 1 if apt cannot tell.
+refuse_old_libraries() { # a list as in licenses/VERSIONS
+    [ "${CORACLE_OLD_LIBRARIES:-}" != allow ] || return 0
+    updates=$(CORACLE_ARCH='' scripts/library-updates.sh "$1") && return
+    [ -n "$updates" ] || return 1
+    echo "$updates" | tee "$work/updates" >&2
+    packages=$(dpkg-query -W -f '${source:Package} ${Package}\n' |
+        awk 'NR == FNR { due[$1]; next } $1 in due { printf " %s", $2 }' "$work/updates" -)
+    fail "static programs would keep these libraries' faults. Update them, and build again:
+    apt update && apt install --only-upgrade$packages
+To build with the old ones, set CORACLE_OLD_LIBRARIES=allow."
 }
 
 # Prints the Debian packages whose libraries the files need. The paths must be absolute.

@@ -5,7 +5,7 @@
 set -eu
 openssl=$("$(dirname "$0")/openssl.sh")
 . "$(dirname "$0")/source-common.sh"
-prefix=$deps/curl-$(dpkg-query -W -f '${source:Version}' libcurl4-openssl-dev)-$(basename "${openssl:-system}")
+prefix=$deps/curl-$(recipe "")-$(dpkg-query -W -f '${source:Version}' libcurl4-openssl-dev)-$(basename "${openssl:-system}")
 if [ ! -d "$prefix" ]; then
     fetch_lists
     quietly apt source curl

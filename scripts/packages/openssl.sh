@@ -1,6 +1,6 @@
 #!/bin/sh
 # For the static programs on Debian 12: prints a folder with Debian 13's OpenSSL 3.5, and builds it if
-# it is missing. A handshake takes far less CPU with it than with Debian 12's OpenSSL 3.0. On any
+# it is missing. Debian 12's OpenSSL 3.0 lacks ML-KEM, and takes far more CPU for a handshake. On any
 # other system it prints nothing, and the system's library is used.
 #
 #   --update    first asks apt for a newer version; no installed package would tell of its fixes
@@ -8,38 +8,20 @@ set -eu
 grep -qsx VERSION_CODENAME=bookworm /etc/os-release && ! pkg-config --atleast-version=3.5 libssl || exit 0
 . "$(dirname "$0")/source-common.sh"
 
-newest() {
-    printf '%s\n' "$deps"/openssl-* | sort -V | tail -n 1
-}
+# As in Debian's package: the folder of openssl.cnf, the checks of RFC 3779 and the fast curves.
+options="--prefix=/usr --openssldir=/usr/lib/ssl enable-rfc3779 no-idea no-mdc2 no-rdrand"
+case $arch in amd64 | arm64 | ppc64el) options="$options enable-ec_nistp_64_gcc_128" ;; esac
+# A static program cannot safely load the modules of the system that it runs on.
+options="$options no-shared no-module no-dso no-engine no-legacy"
+# The programs accept the same signatures as with OpenSSL 3.0, and use none of these protocols.
+options="$options no-ml-dsa no-ml-kem no-slh-dsa no-quic no-dtls no-cmp no-cms no-ts no-ct"
 
-build() { # version
-    echo "openssl.sh: building OpenSSL $1, which takes a few minutes" >&2
-    quietly apt source "openssl=$1"
-    # As in Debian's package: the folder of openssl.cnf, the checks of RFC 3779 and the fast curves.
-    options="--prefix=/usr --openssldir=/usr/lib/ssl enable-rfc3779 no-idea no-mdc2 no-rdrand"
+build() {
     export CROSS_COMPILE="$cross"
-    case $arch in amd64 | arm64 | ppc64el) options="$options enable-ec_nistp_64_gcc_128" ;; esac
-    # A static program cannot safely load the modules of the system that it runs on.
-    options="$options no-shared no-module no-dso no-engine no-legacy"
-    # The programs offer the same algorithms as with OpenSSL 3.0, and use none of these protocols.
-    options="$options no-ml-dsa no-ml-kem no-slh-dsa no-quic no-dtls no-cmp no-cms no-ts no-ct"
-    mv openssl-*/ tree
     quietly env -C tree CFLAGS="$(compiler_flags)" ./Configure "debian-$arch" $options no-apps no-docs no-tests
     quietly make -C tree -j "$(nproc)" build_libs
     install -D -m 644 -t root/lib tree/libcrypto.a tree/libssl.a
     install -D -m 644 -t root/include/openssl tree/include/openssl/*.h
-    keep tree "$deps/openssl-$1"
 }
 
-if [ "${1:-}" = --update ] || [ ! -d "$(newest)" ]; then
-    fetch_lists 's/\<\(bookworm\|\(old\)*stable\)\>/trixie/g'
-    version=$(apt source --print-uris openssl | sed -n 's/.* openssl_\(3\.5\.[^ ]*\)\.dsc .*/\1/p')
-    if [ -z "$version" ]; then
-        echo "openssl.sh: apt finds no sources of Debian 13's OpenSSL 3.5" >&2
-        [ -d "$(newest)" ] || exit 1
-        echo "openssl.sh: going on with $(newest), which may lack security fixes" >&2
-    elif [ ! -d "$deps/openssl-$version" ]; then
-        build "$version"
-    fi
-fi
-newest
+from_debian_13 openssl 3.5 "$deps/openssl-$(recipe "$options")" "$@"

@@ -2,6 +2,7 @@
 """Prints the software bill of materials of a release, as CycloneDX 1.5.
 
     scripts/packages/sbom.py VERSION FILE...
+    scripts/packages/sbom.py --list FILE...     only the libraries, for scripts/library-updates.sh
 
 Each file is a component. Below it stands others' code that it holds, by the file licenses/VERSIONS inside it
 (scripts/packages/licenses.sh). Shared libraries come from the user's system, and are only named as a property.
@@ -66,5 +67,8 @@ def main(version: str, *files: str) -> None:
 
 if __name__ == "__main__":
     if len(sys.argv) < 3:
-        sys.exit("usage: scripts/packages/sbom.py VERSION FILE...")
-    main(*sys.argv[1:])
+        sys.exit("usage: scripts/packages/sbom.py VERSION|--list FILE...")
+    if sys.argv[1] == "--list":
+        print(*sorted({line for file in sys.argv[2:] for line in version_lines(as_tar(Path(file)))}), sep="\n")
+    else:
+        main(*sys.argv[1:])

@@ -14,38 +14,89 @@ mkdir -p "$deps"
 exec 9>"$deps/sources.lock"
 flock 9
 
-apt() {
-    apt-get -qq -c apt.conf -o Dir::Etc::SourceList=/dev/null -o Dir::Etc::SourceParts="$work/sources" \
+to_debian_13='s/\<\(bookworm\|\(old\)*stable\)\>/trixie/g'
+
+with_lists() { # apt-get or apt-cache, arguments...
+    tool=$1
+    shift
+    "$tool" -qq -c apt.conf -o Dir::Etc::SourceList=/dev/null -o Dir::Etc::SourceParts="$work/sources" \
         -o Dir::State::Lists="$work/lists" -o Dir::Cache="$work" -o APT::Sandbox::User=root \
         -o APT::Architecture="$arch" -o APT::Architectures="$arch" "$@"
+}
+
+apt() {
+    with_lists apt-get "$@"
 }
 
 quietly() {
     "$@" >log 2>&1 || { tail -n 30 log >&2 && exit 1; }
 }
 
-# Enters a temporary folder, in which `apt source` works.
+# Enters a temporary folder, in which `apt source` works. Sets $lists_are_whole to true or false.
 fetch_lists() { # [a script for sed that changes the release]
     work=$(mktemp -d "$deps/sources.XXXXXX")
     trap 'rm -rf "$work"' EXIT
     cd "$work"
     mkdir -p lists/partial sources
-    for file in /etc/apt/sources.list /etc/apt/sources.list.d/*; do
+    eval "$(apt-config shell etc Dir::Etc/d)"
+    for file in "$etc"sources.list "$etc"sources.list.d/*; do
         [ ! -f "$file" ] || ! grep -qE 'debian|ubuntu' "$file" ||
             sed "s/^deb /deb-src /; s/^Types:.*/Types: deb-src/; ${1:-}" "$file" >"sources/${file##*/}"
     done
     printf '#clear APT::Update::%s;\n' Post-Invoke Post-Invoke-Success >apt.conf
-    apt update >&2 || : # others' repositories may have no sources
+    lists_are_whole=true
+    # No reason to stop: others' repositories may have no sources.
+    apt -o APT::Update::Error-Mode=any update >&2 || lists_are_whole=false
 }
 
+source_version() { # package
+    apt source --print-uris "$1" | sed -n "s/.* $1_\([^ ]*\)\.dsc .*/\1/p"
+}
+
+newest_of() { # stem
+    printf '%s\n' "$1"-* | sort -V | tail -n 1
+}
+
+# Prints the newest folder STEM-VERSION. If there is none, or with --update if Debian 13 has a newer
+# version, it first unpacks the sources into `tree` and calls `build`, which fills `root`.
+from_debian_13() { # package, how its version begins, stem, [--update]
+    if [ "${4:-}" = --update ] || [ ! -d "$(newest_of "$3")" ]; then
+        fetch_lists "$to_debian_13"
+        if ! version=$(source_version "$1" | grep "^$2"); then
+            echo "${0##*/}: apt finds no sources of Debian 13's $1 $2" >&2
+            [ -d "$(newest_of "$3")" ] || exit 1
+            echo "${0##*/}: going on with $(newest_of "$3"), which may lack security fixes" >&2
+        elif [ ! -d "$3-$version" ]; then
+            echo "${0##*/}: building $1 $version, which can take a few minutes" >&2
+            quietly apt source "$1=$version"
+            mv "$1"-*/ tree
+            build
+            keep tree "$3-$version"
+        fi
+    fi
+    newest_of "$3"
+}
+
+# Those of the hardening flags in meson.build that ask nothing of the code.
 compiler_flags() {
-    echo "$(DEB_HOST_ARCH=$arch DEB_BUILD_MAINT_OPTIONS=hardening=+all dpkg-buildflags --get CFLAGS) -D_FORTIFY_SOURCE=2 -g0"
+    case $arch in
+    amd64) branches=-fcf-protection=full ;;
+    arm64) branches=-mbranch-protection=standard ;;
+    *) branches= ;;
+    esac
+    echo "-O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection $branches" \
+        "-fno-delete-null-pointer-checks -fno-strict-overflow -fno-strict-aliasing -ftrivial-auto-var-init=zero"
+}
+
+# Prints a part for the name of a library's folder, so that other flags or options cause a new build.
+recipe() { # options
+    echo "$(compiler_flags) $*" | sha256sum | cut -c 1-8
 }
 
 cmake_build() { # options; builds in the folder `build`
     [ -z "$cross" ] || set -- -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_C_COMPILER="${cross}gcc" "$@"
     quietly cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_POSITION_INDEPENDENT_CODE=ON \
-        -DCMAKE_C_FLAGS="$(compiler_flags)" "$@"
+        -DCMAKE_C_FLAGS="$(compiler_flags) -ffile-prefix-map=$work=." "$@"
     quietly ninja -C build
 }
 

@@ -32,7 +32,11 @@ def make_signed(release, keys):
 def check_bill_of_materials(release):
     bill, = release.glob("*.cdx.json")
     files = json.loads(bill.read_text())["components"]
-    sums = {line for line in (release / "SHA256SUMS").read_text().splitlines() if bill.name not in line}
+    listed, = release.glob("*-libraries.txt")
+    assert set(listed.read_text().splitlines()) == {"%(name)s %(version)s" % part
+                                                    for file in files for part in file["components"]}
+    sums = {line for line in (release / "SHA256SUMS").read_text().splitlines()
+            if not line.endswith((bill.name, listed.name))}
     assert {"%s  %s" % (file["hashes"][0]["content"], file["name"]) for file in files} == sums
     for file in files:
         is_static = file["name"].endswith(("x86_64.rpm", ".tar", "amd64.tar.gz")) or "-static_" in file["name"]
@@ -45,7 +49,7 @@ def check_files(release, version):
     names |= {"%s_%%s_%s.deb" % (package, arch)
               for package in ("coracle", "libcoracle1", "libcoracle-dev") for arch in ("amd64", "arm64")}
     names |= {"coracle-%%s-image-%s.tar" % kind for kind in ("bitnami", "arm64", "shell-arm64", "bitnami-arm64")}
-    names.add("coracle-etcd-%s.tar.gz")
+    names |= {"coracle-etcd-%s.tar.gz", "coracle-%s-libraries.txt"}
     image, = release.glob("*-image.tar")
     takeover, = release.glob("etcd-*.coracle.noarch.rpm")
     names = {name % version for name in names} | {takeover.name} | {image.name}

@@ -1,0 +1,71 @@
+#!/bin/sh
+# Says which libraries of static programs have an update in Debian. Run it on the release of Debian
+# that built them. It asks the machine's mirrors, and needs no root.
+#
+#     scripts/library-updates.sh [FILE...]
+#
+# FILE is the licenses/VERSIONS of a package: a source package and its version on each line. The
+# default is the list of the last release. Exit status 1: an update is due. 2: apt could not tell.
+set -eu
+scripts=$(cd "$(dirname "$0")" && pwd)
+[ $# -gt 0 ] || set -- "$scripts/../packaging/released-libraries.txt"
+held=$(sort -u -- "$@" | grep .) || { echo "library-updates.sh: no libraries are listed in $*" >&2 && exit 2; }
+# shellcheck source=scripts/packages/source-common.sh
+. "$scripts/packages/source-common.sh"
+status=0
+
+unknown() {
+    echo "library-updates.sh: $*" >&2
+    [ $status = 1 ] || status=2
+}
+
+due() {
+    echo "$*"
+    status=1
+}
+
+# Prints the source and its version for each package that apt would install, except backports.
+candidates() {
+    with_lists apt-cache -o Dir::State::status=/dev/null dumpavail | awk -F '[ ()]+' '
+        $1 == "Package:" { name = $2; version = "" }
+        $1 == "Source:" { name = $2; if ($3 != "") version = $3 }
+        $1 == "Version:" && version == "" { version = $2 }
+        $0 == "" && version !~ /~bpo/ { print name, version }'
+}
+
+# Its version stays when Debian fixes it, so the files are compared.
+check_llhttp() {
+    if ! { apt download node-llhttp >&2 && dpkg-deb -x node-llhttp_*.deb llhttp; }; then
+        unknown "apt cannot get node-llhttp"
+    elif ! "$scripts/building/llhttp.sh" --knows llhttp; then
+        due "llhttp has an update: node-llhttp holds other sources than scripts/building/llhttp.sh expects"
+    fi
+}
+
+check() { # source, version
+    newest=
+    # shellcheck disable=SC2013 # a version is one word
+    for offer in $(awk -v name="$1" '$1 == name { print $2 }' offers | sort -u); do
+        dpkg --compare-versions "$offer" le "$newest" || newest=$offer
+    done
+    if [ -z "$newest" ]; then
+        if [ "$1" = llhttp ]; then check_llhttp; else unknown "apt does not know $1"; fi
+    elif dpkg --compare-versions "$newest" gt "$2"; then
+        due "$1 $2 has an update: $newest"
+    fi
+}
+
+borrowed=$(
+    fetch_lists "$to_debian_13"
+    printf '%s %s\n' openssl "$(source_version openssl)" wslay "$(source_version wslay)"
+    $lists_are_whole
+) || unknown "apt could not read all lists of sources"
+fetch_lists 's/deb-src/deb/'
+$lists_are_whole || unknown "apt could not read all lists of packages"
+{ echo "$borrowed" && candidates; } >offers
+while read -r name version; do
+    check "$name" "$version" </dev/null
+done <<END
+$held
+END
+exit $status
