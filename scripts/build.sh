@@ -1,5 +1,6 @@
 #!/bin/sh
-# Builds the programs into build/ (or the folder that is named).
+# Builds the programs and, if cmocka is installed, the tests.
+#   scripts/build.sh [FOLDER [TARGET...]]     FOLDER: build
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
@@ -10,4 +11,5 @@ if [ ! -f "$build/build.ninja" ]; then
     pkg-config --exists cmocka || tests=false
     meson setup "$build" -Dtests=$tests
 fi
-exec ninja -C "$build"
+[ $# = 0 ] || shift
+exec ninja -C "$build" "$@"

@@ -154,7 +154,7 @@ fi
 echo "--- what is needed"
 scripts/deps.sh
 echo "--- build"
-scripts/build.sh
+scripts/build.sh build src/cmd/etcd src/cmd/etcdctl src/cmd/etcdutl src/cmd/etcd-backup
 echo "--- start of three members"
 mkdir -p "$data"
 unset ETCDCTL_API ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY

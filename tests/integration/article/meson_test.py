@@ -37,8 +37,11 @@ def build(root, options):
     run("git", "init", root / CLONE)
     run("git", "-C", root / CLONE, "fetch", "--update-shallow", ROOT, "HEAD")
     run("git", "-C", root / CLONE, "checkout", "--force", "--detach", "FETCH_HEAD")
-    commands, = own_commands()
-    inside(root, commands.replace("meson setup build", "meson setup build -Dwerror=true " + options))
+    commands, _ = own_commands()
+    inside(root, "[ ! -d build-install ] || meson configure build-install --prefix=/usr/local\n"
+                 "find /etc/systemd/system -lname '/opt/*' -delete")  # from an earlier run with --root
+    inside(root, commands.replace("meson setup", "meson setup -Dwerror=true " + options))
+    assert not (root / CLONE / "build-install/tests").exists(), "no tests, although cmocka is there"
 
 
 def check_cluster(root, version):
@@ -61,13 +64,33 @@ def check_again_and_away(root):
     edited = settings.read_text() + "# the operator's\n"
     settings.write_text(edited)
     installed = files_below(root / "usr/local")
-    inside(root, "rm -rf /tmp/staged; DESTDIR=/tmp/staged meson install -C build --quiet")
+    inside(root, "rm -rf /tmp/staged; DESTDIR=/tmp/staged meson install -C build-install --quiet")
     assert files_below(root / "tmp/staged/etc") == {"etcd/etcd.conf", "etcd/backup.conf"}
     staged = files_below(root / "tmp/staged/usr/local")
     assert "bin/etcd" in staged and staged <= installed
-    inside(root, "meson install -C build --quiet; ninja -C build uninstall >/dev/null")
+    inside(root, "meson install -C build-install --quiet; ninja -C build-install uninstall >/dev/null")
     assert files_below(root / "usr/local") == installed - staged
     assert settings.read_text() == edited
+
+
+def check_another_prefix(root):
+    _, commands = own_commands()
+    inside(root, commands)
+    with Network(system=str(root)) as network:
+        host = network.host("etcd1", "192.168.0.11")
+        host.sh("rm -r /" + CLONE)
+        check_serves_from(host, "/opt/coracle")
+
+
+def check_serves_from(host, prefix):
+    def sh(commands):
+        return host.sh("set -e; PATH=%s/bin:$PATH; %s" % (prefix, commands))
+
+    sh("sed -i s/default/moved/ /etc/etcd/etcd.conf; systemctl enable --now etcd")
+    assert sh("readlink /proc/%d/exe" % host.main_pid()) == prefix + "/bin/etcd\n"
+    sh("etcdctl put key saved; systemctl start etcd-backup; etcdctl put key later")
+    sh("systemctl stop etcd; rm -r /var/lib/etcd/*; etcdctl restore --backup-dir /backups; systemctl start etcd")
+    assert sh("etcdctl get key") == "key\nsaved\n" and ", moved, " in sh("etcdctl member list")
 
 
 def main():
@@ -82,11 +105,12 @@ def main():
     with tempfile.TemporaryDirectory(prefix="coracle-meson-") as work:
         root = options.root or Path(work) / "root"
         if not root.exists():
-            bootstrap(SUITES[options.release], root, "git", "make")
+            bootstrap(SUITES[options.release], root, "git", "make", "libcmocka-dev")
         version = run(ROOT / "scripts/version.sh").stdout
         build(root, options.setup)
         check_cluster(root, version)
         check_again_and_away(root)
+        check_another_prefix(root)
 
 
 if __name__ == "__main__":
