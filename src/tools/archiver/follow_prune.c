@@ -148,7 +148,7 @@ static err publish_reach(struct pruner *self)
     if (self->promised_ms && keep_ms < now_ms)
         self->promised_ms = MAX(self->promised_ms, now_ms - keep_ms);
     if (self->promised_ms && !follow_known_recall(state_dir, &promise))
-        follow_known_remember(state_dir, &promise, self->promised_ms);
+        follow_known_remember(state_dir, &promise, MAX(self->promised_ms, oldest_ms));
     uint64_t lost_ms =
         self->promised_ms && oldest_ms > self->promised_ms ? oldest_ms - self->promised_ms : 0;
     self->has_seen_base = bases.count > 0;

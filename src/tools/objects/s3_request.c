@@ -347,10 +347,12 @@ static err attempt_run(struct attempt *self)
     self->silence_max_ms = silence_max_ms(self->transfer);
     uint64_t begin_ms = self->moved_at_ms = clock_mono_ms();
     CURLcode code = curl_easy_perform(self->transfer->client->curl);
-    if (request->probe_query)
-        self->transfer->client->slow_ms = clock_mono_ms() - begin_ms;
+    uint64_t took_ms = clock_mono_ms() - begin_ms, *slow_ms = &self->transfer->client->slow_ms;
     TRY(self->aborted);
-    return code == CURLE_OK ? judge_answer(self) : judge_connection(self, code);
+    err result = code == CURLE_OK ? judge_answer(self) : judge_connection(self, code);
+    if (request->probe_query) /* a quick refusal says nothing about how long the work takes */
+        *slow_ms = err_ok(result) ? took_ms : MAX(*slow_ms, took_ms);
+    return result;
 }
 
 /* A random share of the pause keeps several clients from coming back together. */
