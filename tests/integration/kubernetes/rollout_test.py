@@ -135,10 +135,19 @@ def rolls_back_without_a_canary():
         release.expect("kept")
 
 
-def restarts_without_a_loop():
-    with Release("restarted", tls=PLAIN, rollout="canary") as release:
+def passes_no_canary_beside_a_down_member():
+    with Release("beside", tls=PLAIN, rollout="canary") as release, contextlib.ExitStack() as stack:
         release.upgrade()
-        release.upgrade(rollout=True)
+        with release.without_pod(1):
+            helm = stack.enter_context(release.killed_upgrade(""))
+            wait(lambda: "etcd-1 is down" in release.sh("kubectl logs job/etcd-setup", status=None).stdout, "the Job's reason")
+            assert helm.poll() is None
+        assert helm.wait(PATIENCE_S) == 0
+
+
+def restarts_without_a_loop():
+    with Release("restarted", tls=PLAIN) as release:
+        release.upgrade()
         wait(lambda: stateful_set(release)["status"]["availableReplicas"] == 3, "minReadySeconds")
         release.delete_pods(0)
         wait(lambda: 0 in release.pods(), "the new Pod")
@@ -179,7 +188,7 @@ def switches_between_all_rollouts():
 if __name__ == "__main__":
     chosen = real_node.enter()
     run_cases([confines_a_bad_value, confines_a_bad_value_in_the_manifest, rolls_back_without_a_canary, restarts_without_a_loop,
-               switches_between_all_rollouts], only=chosen, at_once=3)
+               passes_no_canary_beside_a_down_member, switches_between_all_rollouts], only=chosen, at_once=3)
     if not chosen:
         check_all_ran()
     leave()

@@ -73,9 +73,13 @@ await_quorum() {
     until list_members; do wait_because "no quorum answers. $(last_error)"; done
 }
 
+# A rollback to a canary repairs no other Pod, and must not report that it has.
 await_canary() {
     last=$((REPLICAS - 1))
     until is_updated "$last" && serves "$last"; do wait_because "$CLUSTER-$last does not serve with the new values"; done
+    for ordinal in $(seq 0 "$last"); do
+        until serves "$ordinal"; do wait_because "$CLUSTER-$ordinal is down, and a canary changes only $CLUSTER-$last"; done
+    done
 }
 
 # A member that has not served for a minute was down before. If a bad value has stopped it, the
