@@ -85,8 +85,8 @@ struct bounds {
     /* Large HTTP bodies that are being worked on, in place of the two bounds on requests. Above
      * this, new ones fail. */
     struct shared_bound posted;
-    /* Open calls of Maintenance.Snapshot, and those of them that do not wait for a place. */
-    atomic_uint snapshot_count, snapshot_places;
+    /* Open calls of Maintenance.Snapshot. */
+    atomic_uint snapshot_count;
 };
 
 /* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */

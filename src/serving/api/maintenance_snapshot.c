@@ -9,8 +9,8 @@
  * disk holds up the loop. Unsent output is bounded. Reading is paced (io/pace.h), which
  * leaves half a core to writers and to a receiver on the same machine.
  *
- * All fronts share a few places, and further calls wait for one. A client may pause for any time,
- * with two exceptions. A waiting call displaces one that has paused for a minute. And a waiting
+ * A client may pause for any time, with two exceptions. If all places are taken, a new client
+ * displaces the one that has paused longest, if that was at least a minute. And a waiting
  * compaction breaks a pin that was idle for ten minutes (view_pin.h).
  *
  * Each message holds a chunk of 32 KiB and the bytes remaining. The last holds only the SHA-256. */
@@ -34,7 +34,6 @@
 #define JOB_NS        UINT64_C(2000000) /* and in this time at most */
 #define PAUSE_MS      60000             /* after this pause, a client may lose its place */
 #define SNAPSHOTS_MAX 8                 /* at a time, of the process */
-#define LOOK_MS       100               /* at the places and waiting calls of other fronts */
 #define HTTP2_CANCEL  8
 
 static struct metric snapshot_seconds = {
@@ -57,10 +56,8 @@ struct snapshots {
     struct io_stage stage;
     struct mailbox results; /* calls that come back from workers */
     sem_t returned;         /* posted once for each result */
-    unsigned at_worker;
-    struct list served;   /* by when their clients last took something */
-    struct list waiting;  /* for a place, oldest first */
-    struct io_timer look; /* runs while either has calls */
+    unsigned at_worker, count;
+    struct list served;
 };
 
 struct snapshot_call {
@@ -71,15 +68,14 @@ struct snapshot_call {
     struct request *request; /* NULL: its client is gone */
     struct mvcc_reader reader;
     struct snapshot_source *source;
-    struct list turn;  /* in all.served or all.waiting, unless it was displaced */
-    uint64_t moved_ms; /* when the client last took bytes */
+    struct list served; /* all.served, by when their clients last took something */
+    uint64_t moved_ms;  /* when the client last took bytes */
     struct io_pace pace;
     struct io_timer rest;
     struct buf pages;
     size_t sent;        /* of pages */
     uint64_t remaining; /* of the file, once measured */
     uint64_t begin_ns;
-    bool has_place;
     bool measured;
     bool told; /* the start has been logged */
     bool end;  /* `pages` includes the file's last page */
@@ -145,10 +141,9 @@ static void snapshot_work(struct io_job *job)
 
 static void snapshot_free(struct snapshot_call *self)
 {
-    struct bounds *bounds = self->front->config.bounds;
-    bounds->snapshot_count -= !list_empty(&self->turn);
-    bounds->snapshot_places -= self->has_place;
-    list_remove(&self->turn);
+    self->all->count--;
+    self->front->config.bounds->snapshot_count--;
+    list_remove(&self->served);
     io_loop_timer_stop(self->front->config.loop, &self->rest);
     snapshot_source_free(self->source);
     buf_done(&self->pages);
@@ -192,60 +187,31 @@ static void snapshot_want(struct snapshot_call *self)
 /* The client took something. */
 static void snapshot_moved(struct snapshot_call *self)
 {
-    if (!self->has_place)
-        return;
     self->moved_ms = io_loop_now_ms(self->front->config.loop);
-    list_remove(&self->turn);
-    list_push(&self->all->served, &self->turn);
+    list_remove(&self->served);
+    list_push(&self->all->served, &self->served);
 }
 
-/* Cancels one call that has paused for PAUSE_MS for each call that waits at any front. */
-static void displace_paused(struct snapshots *all)
+/* Cancels the call whose client has paused longest. Returns false if none has paused for
+ * PAUSE_MS. */
+static bool make_place(struct snapshots *all)
 {
-    struct bounds *bounds = all->front->config.bounds;
     uint64_t now_ms = io_loop_now_ms(all->front->config.loop);
-    LIST_FOREACH_SAFE (node, after, &all->served) {
-        struct snapshot_call *self = LIST_ENTRY(node, struct snapshot_call, turn);
+    LIST_FOREACH (node, &all->served) {
+        struct snapshot_call *self = LIST_ENTRY(node, struct snapshot_call, served);
         struct request *request = self->request;
+        if (self->moved_ms + PAUSE_MS > now_ms)
+            return false;
         if (self->at_worker || !request) /* it is the disk that is slow, or it is ending */
             continue;
-        unsigned count = bounds->snapshot_count;
-        if (self->moved_ms + PAUSE_MS > now_ms || count <= SNAPSHOTS_MAX ||
-            !atomic_compare_exchange_strong(&bounds->snapshot_count, &count, count - 1))
-            return;
-        list_remove(node); /* a full socket delays the close, so the place is freed now */
-        self->has_place = false;
-        bounds->snapshot_places--;
+        list_remove(node);
         if (request->call)
             rpc_call_reset(request->call, HTTP2_CANCEL);
         else if (request->exchange)
             http_exchange_abort(request->exchange);
+        return true;
     }
-}
-
-static void give_places(struct snapshots *all)
-{
-    atomic_uint *places = &all->front->config.bounds->snapshot_places;
-    for (unsigned taken; !list_empty(&all->waiting) && (taken = *places) < SNAPSHOTS_MAX;) {
-        if (!atomic_compare_exchange_strong(places, &taken, taken + 1))
-            continue;
-        struct snapshot_call *self = LIST_ENTRY(all->waiting.next, struct snapshot_call, turn);
-        self->has_place = true;
-        self->begin_ns = clock_mono_ns();
-        snapshot_moved(self);
-        snapshot_to_worker(self);
-    }
-}
-
-static void look(void *ctx)
-{
-    struct snapshots *all = ctx;
-    front_guard_enter(all->front);
-    displace_paused(all);
-    give_places(all);
-    front_guard_leave(all->front);
-    if (!list_empty(&all->served) || !list_empty(&all->waiting))
-        io_loop_timer_after(all->front->config.loop, &all->look, LOOK_MS);
+    return false;
 }
 
 static void send_message(struct snapshot_call *self, struct bytes blob)
@@ -342,28 +308,28 @@ void maintenance_snapshot(struct request *request, const ProtobufCMessage *messa
 {
     struct front *front = request->front;
     struct snapshots *all = service_state(front, &snapshot_workers_service);
-    bool waits = front->config.bounds->snapshot_count >= SNAPSHOTS_MAX;
-    err e = waits ? request_rest(request) : OK;
-    if (e.code) {
-        request_fail(request, e);
+    /* A front cannot displace another front's client, so its first call always gets a place. */
+    if (front->config.bounds->snapshot_count >= SNAPSHOTS_MAX && all->count > 0 &&
+        !make_place(all)) {
+        request_fail(request, ERR_REQUEST_TOO_MANY_REQUESTS);
         return;
     }
     struct snapshot_call *self = calloc(1, sizeof(*self));
     CHECK(self);
+    all->count++;
     front->config.bounds->snapshot_count++;
     self->all = all;
     self->front = front;
     self->request = request;
     self->reader = request_reader(request);
     self->reader.is_snapshot = true;
-    list_push(&all->waiting, &self->turn);
+    self->begin_ns = clock_mono_ns();
+    list_init(&self->served);
     io_timer_init(&self->rest, snapshot_rested, self);
     request->data = self;
     request->release = snapshot_release;
-    if (!all->look.deadline.armed)
-        io_loop_timer_after(front->config.loop, &all->look, LOOK_MS);
-    if (!waits)
-        give_places(all);
+    snapshot_moved(self);
+    snapshot_to_worker(self);
 }
 
 static void take_results(struct snapshots *all)
@@ -392,8 +358,6 @@ static void *snapshots_open(struct front *front)
     CHECK(all);
     all->front = front;
     list_init(&all->served);
-    list_init(&all->waiting);
-    io_timer_init(&all->look, look, all);
     mailbox_init(&all->results, io_loop_wake_fn, front->config.loop);
     CHECK(sem_init(&all->returned, 0, 0) == 0);
     all->stage = (struct io_stage){
@@ -412,7 +376,6 @@ static void snapshots_close(void *state)
         CHECK(sem_post(&all->returned) == 0);
         take_results(all);
     }
-    io_loop_timer_stop(all->front->config.loop, &all->look);
     io_loop_stage_remove(all->front->config.loop, &all->stage);
     sem_destroy(&all->returned);
     free(all);

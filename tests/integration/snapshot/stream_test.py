@@ -16,7 +16,7 @@ import time
 import urllib.request
 
 from harness import raw
-from harness.client import Client, grpc
+from harness.client import grpc
 from harness.cluster import Cluster
 from harness.verdict import leave
 from harness.waiting import PATIENCE_S, wait_for
@@ -84,6 +84,14 @@ def by_gateway(member):
     return data
 
 
+def refused(channel):
+    try:
+        next(open_stream(channel))
+    except grpc.RpcError as e:
+        return e.details() == "etcdserver: too many requests"
+    return False
+
+
 def check(member, channel):
     empty = whole(channel)
     assert len(empty) < 100000
@@ -110,22 +118,19 @@ def check(member, channel):
         for _ in range(random.randrange(20)):
             next(stream)
         stream.cancel()
-    assert whole(channel)
+    wait_for(lambda: whole_or_none(channel), "a snapshot after 40 were cut")
     wait_for(lambda: member.metric("etcd_mvcc_db_open_read_transactions") == 0, "all places are free")
     streams = [open_stream(channel) for _ in range(8)]
     for stream in streams:
         next(stream)
-    begun = member.calls("Snapshot")
-    impatient, ninth = open_stream(channel), open_stream(channel)
-    wait_for(lambda: member.calls("Snapshot") == begun + 2, "two more wait for a place")
-    impatient.cancel()
+    assert refused(channel)
     for stream in streams:
         stream.cancel()
-    assert take(list(ninth))
+    wait_for(lambda: whole_or_none(channel), "a snapshot after eight were given up")
     member.wait_for_log("sending database snapshot to client")
 
     # A stop ends them, wherever they are.
-    streams = [open_stream(channel) for _ in range(10)]
+    streams = [open_stream(channel) for _ in range(5)]
     for stream in streams[:3]:
         next(stream)
     member.stop()
@@ -137,16 +142,27 @@ def check(member, channel):
             assert e.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED), e
 
 
-def check_stall(member, channel):
+def whole_or_none(channel):
+    try:
+        return whole(channel)
+    except grpc.RpcError as e:
+        assert e.details() == "etcdserver: too many requests", e
+        return None
+
+
+def check_stall(channel):
     fill(channel, 2000, 3)
-    begin = time.monotonic()
     streams = [open_stream(channel) for _ in range(8)]    # as many as are served
     messages = [[next(stream)] for stream in streams]
-    # Their windows are full: nothing more is taken. The ninth comes to another thread.
-    with Client(member) as other:
-        assert whole(other.channel)
-    assert time.monotonic() - begin > 59
-    time.sleep(5)  # now all have stalled for a minute
+    try:
+        whole(channel)
+    except grpc.RpcError as e:
+        assert e.details() == "etcdserver: too many requests", e
+    else:
+        raise AssertionError("a ninth is served")
+    # Their windows are full: nothing more is taken.
+    time.sleep(65)  # the stall itself
+    assert whole(channel)
     ended = []
     for taken, stream in zip(messages, streams):
         try:
@@ -165,7 +181,7 @@ def main():
         # Without a window that grows: else a stream that nobody reads is taken whole all the same.
         channel = grpc.insecure_channel(member.client, options=[("grpc.http2.bdp_probe", 0)])
         if "--stall" in sys.argv:
-            check_stall(member, channel)
+            check_stall(channel)
         else:
             check(member, channel)
         channel.close()

@@ -152,20 +152,26 @@ def watchers_count_for_the_process(etcd):
 
 
 def snapshots_count_for_the_process(etcd):
-    """Eight are sent at a time. The others wait for a place, whichever thread frees it."""
+    """Eight are sent at a time, and one at each other thread."""
+    def is_sent(stream):
+        try:
+            return bool(next(stream))
+        except grpc.RpcError as e:
+            assert e.details() == "etcdserver: too many requests", e
+            return False
+
     with running(etcd, variable="4") as member, Client(member) as writer:
         writer.put(b"k", bytes(MIB))
         options = [("grpc.http2.bdp_probe", 0), ("grpc.use_local_subchannel_pool", 1)]
         channels = [grpc.insecure_channel(member.client, options) for _ in range(4)]
-        first, *others = (channel.unary_stream("/etcdserverpb.Maintenance/Snapshot") for channel in channels)
-        sent = [first(b"", timeout=PATIENCE_S) for _ in range(8)]
-        assert all(next(stream) for stream in sent)
-        waiting = [call(b"", timeout=PATIENCE_S) for call in others * 2]
-        wait_for(lambda: member.calls("Snapshot") == len(sent + waiting), "all have arrived")
-        writer.put(b"k", b"written meanwhile")
-        for stream in sent:
+        streams, sent = [], 0
+        for channel in channels:
+            for _ in range(4):
+                streams.append(channel.unary_stream("/etcdserverpb.Maintenance/Snapshot")(b"", timeout=PATIENCE_S))
+                sent += is_sent(streams[-1])
+        assert 8 <= sent <= 10, "%d snapshots" % sent
+        for stream in streams:
             stream.cancel()
-        assert all(b"written meanwhile" in b"".join(stream) for stream in waiting)
 
 
 def paused_streams_hold_up_no_call(etcd):
