@@ -28,6 +28,9 @@
 #define REQUESTS_MAX   16384
 #define LEASE_ASKS_MAX 8192
 
+/* The part of the memory limit for slow uploads that are set aside. */
+#define ASIDE_PARTS 8
+
 /* Parts of the memory limit for each client that does not read: 16 KiB and 4 KiB of 256 MiB. */
 #define SOCKET_UNSENT_PARTS 16384
 #define CROWDED_PARTS       65536
@@ -91,6 +94,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .lease_items.max_bytes = LEASE_ASKS_MAX * BOUND_ITEM_BYTES,
         .large.lock = PTHREAD_MUTEX_INITIALIZER,
         .large.max_bytes = part_of(LARGE_BYTES_FULL, room, 1),
+        .large.aside_bytes_max = memory_bytes / ASIDE_PARTS,
         .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
         .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
         .posted.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),

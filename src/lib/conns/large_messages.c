@@ -120,7 +120,10 @@ void large_messages_release(struct large_message *message)
     struct large_bound *bound = lock(conn->set);
     list_remove(&message->node);
     if (message->holds_memory) {
-        bound->used_bytes -= message->is_aside ? 0 : message->bytes;
+        if (message->is_aside)
+            bound->aside_bytes -= message->bytes;
+        else
+            bound->used_bytes -= message->bytes;
         bound->holder_count--;
         conn->large_bytes -= message->bytes;
     } else if (list_empty(&conn->large_waiting)) {
@@ -176,8 +179,9 @@ static void make_way(struct large_message *message)
     struct client_conns *set = message->conn->set;
     struct large_bound *bound = lock(set);
     if (bound->holder_count < set->config.bounds->front_count && !bound->is_paused &&
-        next_waiting(bound)) {
+        bound->aside_bytes + message->bytes <= bound->aside_bytes_max && next_waiting(bound)) {
         message->is_aside = true;
+        bound->aside_bytes += message->bytes;
         bound->used_bytes -= message->bytes;
         give(set, NULL);
     }

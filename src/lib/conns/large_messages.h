@@ -6,7 +6,7 @@
  *
  * In a small container, one or two slow uploads would fill the bound. So a slow message that holds
  * up others is set aside: it goes on outside the bound. That ends once as many messages
- * hold memory as there are loops.
+ * hold memory as there are loops, or at aside_bytes_max.
  *
  *     waiting ──any loop frees memory──> granted ──its own loop wakes──> arriving
  *

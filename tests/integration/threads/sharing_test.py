@@ -78,10 +78,10 @@ def a_stalled_upload_holds_up_nobody():
 
 
 def a_stalled_upload_makes_way_for_other_threads():
-    """In 128 MiB, as many such messages can arrive at a time as there are threads."""
+    """In 128 MiB, twelve such messages can arrive at a time, however many threads there are."""
     cluster, member = lone(memory_mib=128)
     with cluster:
-        stalled = [StalledPut(member) for _ in range(THREADS)]
+        stalled = [StalledPut(member) for _ in range(12)]
         with client_at_each_thread(member) as clients:
             call_all(clients, "Put", LARGE_PUT)
         assert not all(upload.can_finish() for upload in stalled)
