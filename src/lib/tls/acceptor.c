@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/param.h>
 
 #define SILENCE_MS       10000
 #define HANDSHAKE_MS     20000 /* as long as gRPC's clients wait */
@@ -311,7 +312,7 @@ static void begin_next(struct tls_acceptor *self)
     struct list *node = self->newest_owed || self->newest_is_next ? queue->prev : queue->next;
     struct arrival *arrival = LIST_ENTRY(node, struct arrival, node);
     if (self->newest_owed)
-        self->newest_owed--;
+        self->newest_owed = MIN(self->newest_owed, self->counts[QUEUED]) - 1;
     else
         self->newest_is_next = !self->newest_is_next;
     if (has_waited_long(arrival) && client_has_left(arrival)) {

@@ -82,7 +82,7 @@ void admission_take_turns(struct front *front)
 /* A front is sure of its equal part only for a message that fits into it, together with its entry.
  * One larger write from each front would overrun the core's window, and time out there. For the
  * rest of the bound fronts take turns, because a busy one is the first to see its credit return. */
-static bool has_bytes(struct front *front, size_t message_bytes)
+static bool has_bytes(struct front *front, size_t message_bytes, bool has_waited)
 {
     const struct admission *self = &front->admission;
     const struct bounds *bounds = front->config.bounds;
@@ -90,22 +90,22 @@ static bool has_bytes(struct front *front, size_t message_bytes)
     if ((self->request_bytes + 2 * message_bytes) * bounds->front_count < max_bytes)
         return true;
     const struct list *first = bounds->request_line.first;
-    return all_bytes < max_bytes && (!first || first == &self->line_node);
+    return all_bytes < max_bytes && (!first || (has_waited && first == &self->line_node));
 }
 
-static bool has_room(struct front *front, size_t message_bytes)
+static bool has_room(struct front *front, size_t message_bytes, bool has_waited)
 {
     const struct bounds *bounds = front->config.bounds;
     size_t items = item_load(front), max_bytes = bounds->requests.max_bytes;
     if (items >= bounds->request_items.max_bytes)
         return false;
-    return has_bytes(front, message_bytes) ||
+    return has_bytes(front, message_bytes, has_waited) ||
            (message_bytes <= SMALL_MESSAGE_BYTES &&
             items / BOUND_ITEM_BYTES < max_bytes / SMALL_SHARE_BYTES);
 }
 
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
-bool admission_has_credit(struct front *front, size_t message_bytes)
+static bool is_ready(struct front *front)
 {
     if (!front->admission.ready && !front->to_core.holds) {
         front_guard_enter(front);
@@ -113,15 +113,19 @@ bool admission_has_credit(struct front *front, size_t message_bytes)
         front->admission.ready = replica_view_is_ready(view, io_loop_now_ms(front->config.loop));
         front_guard_leave(front);
     }
-    return front->admission.ready && has_room(front, message_bytes);
+    return front->admission.ready;
+}
+
+bool admission_has_credit(struct front *front, size_t message_bytes)
+{
+    return is_ready(front) && has_room(front, message_bytes, false);
 }
 
 bool admission_may_admit_waiting(struct front *front)
 {
     const struct list *waiting = &front->admission.waiting;
-    return !list_empty(waiting) &&
-           admission_has_credit(front,
-                                LIST_ENTRY(waiting->next, struct request, node)->message_bytes);
+    return !list_empty(waiting) && is_ready(front) &&
+           has_room(front, LIST_ENTRY(waiting->next, struct request, node)->message_bytes, true);
 }
 
 bool admission_may_read(struct client_conn *base)
