@@ -17,6 +17,7 @@ import real_node
 from release import PATIENCE_S, UPGRADE, Release, api, is_ready, manual, wait
 
 IN_TWO_STEPS = manual("Rolling upgrades and scaling")
+ROLLBACK = "helm rollback etcd --timeout 30m"
 TOO_MUCH = "100Ti"  # as a request for memory, which the preflight does not try
 PLAIN = {"enabled": False}
 
@@ -38,7 +39,7 @@ def await_ready(release, *numbers):
 
 @contextlib.contextmanager
 def stuck_rollout(release, commands):
-    """The user interrupts the commands when the block ends."""
+    """Kills the commands when the block ends. After a milder signal, Helm's upgrade would race with its own rollback."""
     release.sh(":")  # writes the values
     with subprocess.Popen(["bash", "-c", commands], cwd=release.work, env=os.environ | release.env, stdout=subprocess.DEVNULL,
                           stderr=subprocess.PIPE, start_new_session=True) as shell:
@@ -49,7 +50,7 @@ def stuck_rollout(release, commands):
             assert shell.poll() is None, "the commands have not waited"
         finally:
             if shell.poll() is None:
-                os.killpg(shell.pid, signal.SIGTERM)
+                os.killpg(shell.pid, signal.SIGKILL)
             shell.communicate(timeout=PATIENCE_S)
 
 
@@ -87,6 +88,7 @@ def confines_a_bad_value():
         release.values["resources"]["requests"]["memory"] = TOO_MUCH
         with stuck_rollout(release, IN_TWO_STEPS):
             fail_other_members(release)
+        release.sh(ROLLBACK)
         release.expect("meanwhile")
 
         before = release.uids()
@@ -123,7 +125,7 @@ def confines_a_bad_value_in_the_manifest():
 def rolls_back_without_a_canary():
     with Release("direct", tls=PLAIN) as release:
         release.upgrade()  # no Pod has been ready for long
-        with stuck_rollout(release, f"{UPGRADE} --atomic --set resources.requests.memory={TOO_MUCH}"):
+        with stuck_rollout(release, f"{UPGRADE} --set resources.requests.memory={TOO_MUCH}"):
             await_ready(release, 0, 1)
             release.ctl("put /app/key kept")
             with paused(release, 1):
@@ -132,6 +134,7 @@ def rolls_back_without_a_canary():
                 wait(lambda: len(spoiled(release)) > 1, "the outage of which the manual warns")
             else:
                 await_ready(release, 0, 1)
+        release.sh(ROLLBACK)
         release.expect("kept")
 
 
