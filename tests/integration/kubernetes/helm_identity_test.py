@@ -80,6 +80,9 @@ def changes_users():
         put = ("put", "/app/key", "value")
         release.upgrade("--set " + password("app", "good"))
         assert as_app(release, "--user=app:secret", *put) == as_app(release, *put) == "OK\n"
+        release.sh("helm rollback etcd 1 --timeout 30m")
+        assert as_app(release, "--user=app:secret", *put) == "OK\n"
+        release.upgrade("--set " + password("app", "good"))
         release.upgrade()
         assert "authentication failed" in as_app(release, "--user=app:secret", *put)
         assert as_app(release, "--user=own:secret", *put) == as_app(release, *put) == "OK\n"

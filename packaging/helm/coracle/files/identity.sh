@@ -34,10 +34,14 @@ own() { echo " $identity" | sed -n "s/.* $1=\(\w*\).*/\1/p"; }
 compare_identities() {
     # shellcheck disable=SC2046
     set -- $(fetch_from_others identity | awk -F '[ =]' -v own="$identity" -v domain=".$CLUSTER.$NAMESPACE.svc:" '
-        function differs(i) { return $i "" != mine[i - 1] && $i != "0" && mine[i - 1] != "0" }
-        BEGIN { split(own, mine) }
+        function parse(text, into,   words, i) { for (i = split(text, words); i > 1; i -= 2) into[words[i - 1]] = words[i] "" }
+        function differs(id) { return its[id] != mine[id] && its[id] != "0" && mine[id] != "0" }
+        BEGIN { parse(own, mine) }
         / 404 / { untold++ }
-        index($0, "//" $1 domain) { if (differs(3) || differs(5) || $7 + 0 < mine[6] + 0) theirs++; else ours++ }
+        index($0, "//" $1 domain) {
+            parse($0, its)
+            if (differs("cluster") || differs("history") || its["index"] + 0 < mine["index"] + 0) theirs++; else ours++
+        }
         END { print ours + 0, theirs + 0, untold + 0 }')
     ours=$1 theirs=$2 untold=$3
 }

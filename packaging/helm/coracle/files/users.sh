@@ -51,9 +51,9 @@ withdraw_password() {
     ! is_among "$1" "${HAD_PASSWORDS:-}" || etcdctl user passwd "$1" --interactive=false </proc/sys/kernel/random/uuid
 }
 
-# For the preflight. The Secret may come with the change, unless SECRETS_EXIST says otherwise.
+# For the preflight, which judges a Secret only if the change itself cannot bring or update it.
 try_password() { # a user, the roles in the values
-    if [ -e "/etc/etcd/passwords/$1" ] || [ -n "${SECRETS_EXIST:-}" ]; then check_password "$1"; fi
+    [ -z "$SECRETS_ARE_FINAL" ] || check_password "$1"
     ! has_no_password "$1" || check_renewal "$@"
 }
 
@@ -63,7 +63,7 @@ try_unlisted_role() {
 
 # Without certificates, the Pods log in with this password, so no Job can change it.
 try_root_login() {
-    [ -z "${ROOT_PASSWORD+set}" ] || list_members || ! last_error | grep -q 'authentication failed' ||
+    [ -z "$SECRETS_ARE_FINAL" ] || list_members || ! last_error | grep -q 'authentication failed' ||
         fail "root has another password than the values name: first run 'etcdctl user passwd root'"
 }
 

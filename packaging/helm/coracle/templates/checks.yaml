@@ -55,14 +55,14 @@
     {{- end }}
   {{- end }}
 {{- end }}
-{{- with and $restore.check (not $restore.id) (include "coracle.restoreClaim" .) }}
+{{- with and $restore.check (not $restore.id) (ne (toString .Values.preflight) "false") (include "coracle.restoreClaim" .) }}
   {{- $modes := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace . | dig "spec" "accessModes" (list "ReadOnlyMany") | toJson }}
   {{- $nodes := list }}
   {{- range until (int $.Values.replicas) }}
     {{- $nodes = lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name .) | dig "spec" "nodeName" "" | append $nodes | compact }}
   {{- end }}
   {{- if and (not (contains "Many" $modes)) (gt (len (contains "OncePod" $modes | ternary $nodes (uniq $nodes))) 1) }}
-    {{- fail (printf "in a restore all Pods mount the claim %s, which its access mode forbids: use restore.upload" .) }}
+    {{- fail (printf "in a restore all Pods mount the claim %s, which its access mode forbids: use restore.upload, and set preflight=false to check only the backup" .) }}
   {{- end }}
 {{- end }}
 {{- /* Chart 0.3.0 needed only port 2380 between the members. Other selectors than their label are not judged. */}}

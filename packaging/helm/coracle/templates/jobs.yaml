@@ -27,7 +27,7 @@ etcdctl user grant-role {{ $name }} {{ . }} || failed=yes
 enable_auth
 trap - EXIT
 {{- range $name, $user := $auth.users }}
-{{ if $user.password }}update_password {{ $name }} '{{ join " " $user.roles }}'{{ else }}withdraw_password {{ $name }}{{ end }} || failed=yes
+{{ if $user.password }}update_password {{ $name }} '{{ join " " $user.roles }}' || failed=yes{{ end }}
 {{- end }}
 [ -z "${failed:-}" ] || fail "not all users could be set up"
 {{- end }}
@@ -36,6 +36,11 @@ trap - EXIT
 {{- define "coracle.setupScript" }}
 {{- include "coracle.usersScript" . }}
 {{- $auth := .Values.auth }}
+{{- /* Not in a rollback: the user may have had that password before the values named it. */}}
+[ {{ .Release.Revision }} -ge "${LAST_REVISION:-0}" ] || HAD_PASSWORDS=
+{{- range $name, $user := $auth.users }}
+{{ if not $user.password }}withdraw_password {{ $name }}{{ end }}
+{{- end }}
 {{- if and $auth.enabled $auth.prune }}
 prune user '{{ keys $auth.users | sortAlpha | join " " }}'
 prune role '{{ keys $auth.roles | sortAlpha | join " " }}'
@@ -55,7 +60,9 @@ prune_prefixes_of {{ $role }} '{{ range $permissions }}{{ b64enc .prefix | defau
 {{- $auth := .Values.auth }}
 PRUNE={{ $auth.prune | default "" }}
 {{- /* A parent chart, or a tool that uses `helm template`, may bring Secrets. */}}
-SECRETS_EXIST={{ and .Chart.IsRoot (lookup "v1" "ConfigMap" .Release.Namespace (include "coracle.fullname" .)) "true" | default "" }}
+SECRETS_ARE_FINAL={{ and .Chart.IsRoot (lookup "v1" "ConfigMap" .Release.Namespace (include "coracle.fullname" .)) "true" | default "" }}
+try_root_login
+exit_without_quorum
 {{- range $name, $user := $auth.users }}
 {{- if $user.password }}
 try_password {{ $name }} '{{ join " " $user.roles }}'
@@ -107,8 +114,6 @@ projected:
 {{ if and $checks $canTry }}try_settings{{ end }}
 {{- if and $checks .Values.auth.enabled }}
 if [ "${AUTH_HASH:-}" != {{ toJson .Values.auth | sha256sum }} ]; then
-try_root_login
-exit_without_quorum
 {{- include "coracle.tryUsers" . }}
 fi
 {{- end }}
@@ -142,6 +147,7 @@ remove_surplus_members
         - {name: TODAYS_MEMBERS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: ETCD_INITIAL_CLUSTER, optional: true}}}
         - {name: AUTH_HASH, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: AUTH_HASH, optional: true}}}
         - {name: HAD_PASSWORDS, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrapped, key: PASSWORDS, optional: true}}}
+        - {name: LAST_REVISION, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrapped, key: REVISION, optional: true}}}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {{ pick ((.Values.resources).limits | default dict) "cpu" "memory" | toJson }}
@@ -269,5 +275,6 @@ spec:
 data:
   HAS_RUN: "true"
   ETCD_INITIAL_CLUSTER_STATE: existing
+  REVISION: {{ quote $.Release.Revision }}
   PASSWORDS: "{{ range $name, $user := $.Values.auth.users }}{{ if $user.password }}{{ $name }} {{ end }}{{ end }}"
 {{- end }}

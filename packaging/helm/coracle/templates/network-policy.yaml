@@ -12,9 +12,11 @@ spec:
     - ports: [{port: 2379}, {port: 2380}, {port: 2381}]
       from:
         - podSelector: {matchLabels: {app.kubernetes.io/name: {{ $app }}}}
-    - ports: [{port: 2379}]
+    - ports: [{port: 2379}, {port: 2381}]
       from:
         - podSelector: {matchLabels: {app.kubernetes.io/name: {{ $app }}-setup}}
+    - ports: [{port: 2379}]
+      from:
         - podSelector: {matchLabels: {app.kubernetes.io/name: {{ $app }}-archive}}
     - ports: [{port: 2379}]
       from: {{ .Values.networkPolicy.clients | default $namespace | toJson }}
