@@ -32,7 +32,7 @@ from worlds import AT_ONCE, World, call, machine, nothing, options
 
 HARD = ["xcc:012:", "xcc:12,0:markers", "xcc:0,12:", "occ:012:markers", "occ:0,12:", "fcc:0,12:", "fcc:12,0:", "cXc:1,02:",
         "cxxcc:01234:markers", "coocc:034,12:", "oxxee:01234:", "cec:02,1:markers", "c:0:markers", "X:0:", "e:0:",
-        "partition", "missed_restore"]
+        "partition", "missed_restore", "overtaken"]
 CALM_S = 10  # a cluster that must not form gets this long to do so
 
 
@@ -154,6 +154,21 @@ def missed_restore():
         return "serves"
 
 
+def overtaken():
+    """An old copy serves first, and then passes the index of the current volumes."""
+    with world_of("occ", True) as world:
+        world.launch([0], "replicas=3")
+        world.run_until(lambda: world.serving, "the old copy")
+        world.start(1, "replicas=3")
+        world.run_until(lambda: advice(world.pods[1]), "advice")
+        world.pods.pop(1).kill()
+        for _ in range(1000):
+            call(world.pods[0], "kv/put", key="AQ==")
+        world.start(1, "replicas=3")
+        assert advice(world.pods[1]) and world.files("etcd-1/data/original"), world.describe()
+        return "waits"
+
+
 def draw(dice):
     count = dice.choice([1, 3, 3, 3, 5, 5])
     groups = "".join(f"{number}{dice.choice(['', ','])}" for number in dice.sample(range(count), count)).rstrip(",")
@@ -161,7 +176,7 @@ def draw(dice):
 
 
 def attempt(start):
-    story = {"partition": partition, "missed_restore": missed_restore}.get(start)
+    story = {"partition": partition, "missed_restore": missed_restore, "overtaken": overtaken}.get(start)
     try:
         print("ok", start, story() if story else explore(*start.split(":")), flush=True)
     except AssertionError as error:

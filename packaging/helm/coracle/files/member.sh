@@ -162,7 +162,9 @@ step_with_quorum() {
         if [ -n "$listed" ]; then may_run=yes; else leave_removed_member; fi
     elif [ "${listed%% *}" = "$member" ] && ! is_outgrown; then
         may_run=yes
-    elif [ $((ours + untold)) = 0 ] || [ "$theirs" != 0 ]; then
+    elif [ -e data/stray ]; then # an old copy that serves reaches this volume's index in the end
+        stay_out
+    elif [ "$theirs" != 0 ] || [ $((ours + untold)) = 0 ] || { [ "$ours" = 0 ] && [ -n "$listed" ]; }; then
         wait_because "the Pods that serve must say on port 2381 that they are one cluster"
     elif [ "${listed%% *}" = "$member" ]; then
         stay_out
