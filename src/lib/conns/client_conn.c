@@ -18,8 +18,6 @@ void client_conn_update_want(struct client_conn *self)
     unsigned want = (self->socket.want & ~(unsigned)IO_READY_READ) | (read ? IO_READY_READ : 0U);
     if (want != self->socket.want)
         io_socket_want(&self->socket, want);
-    if (!read)
-        slow_clients_note(self);
 }
 
 static void input_ended(struct client_conn *self, err why, uint64_t now_ms)

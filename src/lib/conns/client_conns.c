@@ -111,6 +111,8 @@ bool client_conns_read(struct client_conns *self, uint64_t begin_ns)
         }
         if (ready & IO_READY_READ)
             client_conn_read(conn);
+        if (!socket->want)
+            slow_clients_note(conn);
         if (conn->closing || rpc_conn_finished(conn->rpc))
             if (list_empty(&conn->output_node))
                 list_push(&self->output, &conn->output_node);
@@ -154,8 +156,12 @@ bool client_conns_write(struct client_conns *self)
 
 void client_conns_resume(struct client_conns *self)
 {
-    LIST_FOREACH (node, &self->all)
-        client_conn_update_want(LIST_ENTRY(node, struct client_conn, node));
+    LIST_FOREACH (node, &self->all) {
+        struct client_conn *conn = LIST_ENTRY(node, struct client_conn, node);
+        client_conn_update_want(conn);
+        if (!conn->socket.want)
+            slow_clients_note(conn);
+    }
 }
 
 void client_conns_shutdown(struct client_conns *self)
