@@ -81,8 +81,9 @@ static void a_part_stays_with_an_owner_long_after_the_keeper(void **state)
     put_unread(&archive, ARCHIVE_PART, 1, 1, PRUNED);
     put_unread(&archive, ARCHIVE_PART, 9, 9, FAR);
     put_unread(&archive, ARCHIVE_PART, 9, 9, ORPHAN);
-    assert_ok(archive_prune(&archive, 1, 11 * ARCHIVE_DAY_MS, &(atomic_bool){false}, &(uint64_t){0},
-                            &(uint64_t){0}));
+    atomic_bool stop = false;
+    assert_ok(
+        archive_prune(&archive, 1, 11 * ARCHIVE_DAY_MS, &stop, &(uint64_t){0}, &(uint64_t){0}));
     AUTO(archive_names_done) struct archive_names left = {0};
     assert_ok(archive_list(&archive, 1, ARCHIVE_PART, &left));
     assert_int_equal(nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
