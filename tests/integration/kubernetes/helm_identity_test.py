@@ -11,8 +11,7 @@ from harness.programs import etcdctl
 from harness.verdict import leave, run_cases
 
 import real_node
-from helm_test import ROOT_USER, STOP, as_app, sync
-from release import UPGRADE, Release, api, is_ready, wait
+from release import ROOT_USER, STOP, UPGRADE, Release, api, as_app, is_ready, sync, wait
 
 CHEAP_LOGINS = {"ETCD_BCRYPT_COST": 4}
 UNINSTALL = "helm uninstall etcd"

@@ -17,13 +17,12 @@ from harness.verdict import leave, run_cases
 from integration.manual.ledger import check_all_ran
 
 import real_node
-from release import ADDRESS, PATIENCE_S, UPGRADE, Release, add_custom_kinds, api, is_ready, manual, wait, yaml
+from release import (ADDRESS, CHECK, PATIENCE_S, RESTORE, ROOT_USER, STOP, UPGRADE, Release, add_custom_kinds, api, as_app,
+                     is_ready, manual, sync, wait, yaml)
 from writers import Writers
 
 EXAMPLE, DEPENDENCY, FOR_APISIX = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/deploying/helm.md").read_text(), re.S)
-CHECK, STOP, RESTORE = manual("Restore").splitlines()
 ODD_PREFIX = "-it's $(ETCDCTL_KEY) $$ `x`/"
-ROOT_USER = {"root": {"password": {"secret": "root", "key": "password"}}}
 
 
 def checks_values():
@@ -39,15 +38,6 @@ def checks_values():
                 for item in items if item["kind"] == "PodMonitor"}
         for rule in (rule for group in rules["groups"] for rule in group["rules"]):
             assert set() < set(re.findall(r'job(=~?"[^"]*")', rule["expr"])) <= jobs, rule
-
-
-def as_app(release, *words):
-    """What etcdctl prints for a client with the certificate of `app`."""
-    files = {name: pki.file_of(text) for name, text in release.secret("etcd-client-app").items()}
-    done = etcdctl("etcdctl", f"https://etcd-client.{release.namespace}.svc.cluster.local:2379", "--cacert", files["ca.crt"],
-                   "--cert", files["tls.crt"], "--key", files["tls.key"], "--dial-timeout=60s", "--command-timeout=60s",
-                   *words, status=None)
-    return done.stdout + done.stderr
 
 
 def manages_users():
@@ -362,31 +352,6 @@ def changes_values_and_back():
             release.expect("kept")
             assert specs() == before and "e" not in release.pods()[0]["metadata"]["labels"]
             release.ctl("snapshot save /tmp/saved.db")
-
-
-def sync(release, before_resources=lambda: None):
-    """As Argo CD does it: from `helm template`, with the hooks of both an install and an upgrade."""
-    def apply(*items):
-        release.sh("kubectl apply -f -", stdin=yaml.safe_dump_all(items))
-
-    def note(item, name):
-        return item["metadata"].get("annotations", {}).get("helm.sh/" + name, "")
-
-    def run_hooks(phase):
-        hooks = [item for item in items if re.search(phase + "-(install|upgrade)", note(item, "hook"))]
-        for hook in sorted(hooks, key=lambda hook: int(note(hook, "hook-weight"))):
-            name = f"{hook['kind']}/{hook['metadata']['name']}"
-            release.sh("kubectl delete --ignore-not-found " + name)
-            apply(hook)
-            if hook["kind"] == "Job":
-                release.sh("kubectl wait --for condition=Complete --timeout 30m " + name)
-
-    items = list(yaml.safe_load_all(release.render()))
-    run_hooks("pre")
-    before_resources()
-    apply(*(item for item in items if not note(item, "hook")))
-    release.await_ready()
-    run_hooks("post")
 
 
 def follows_git():

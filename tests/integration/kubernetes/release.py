@@ -4,6 +4,7 @@ import contextlib
 import functools
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
@@ -13,7 +14,7 @@ import urllib.request
 from pathlib import Path
 
 from harness import pki
-from harness.programs import run
+from harness.programs import etcdctl, run
 from harness.verdict import skip
 from harness.waiting import wait_for
 from integration.manual.ledger import blocks, ran
@@ -34,6 +35,8 @@ def manual(heading, page="helm.md"):
 
 
 UPGRADE = manual("Install")
+CHECK, STOP, RESTORE = manual("Restore").splitlines()
+ROOT_USER = {"root": {"password": {"secret": "root", "key": "password"}}}
 
 
 def wait(condition, what):
@@ -213,3 +216,37 @@ class Release:
             cert = pki.Cert(spec["commonName"], authority, spec.get("dnsNames", []) + spec.get("ipAddresses", []), usage=usage)
             self.put_secret(spec["secretName"], {"ca.crt": authority.pem.decode(), "tls.crt": cert.pem.decode(),
                                                  "tls.key": cert.key_pem.decode()})
+
+
+def as_app(release, *words):
+    """What etcdctl prints for a client with the certificate of `app`."""
+    files = {name: pki.file_of(text) for name, text in release.secret("etcd-client-app").items()}
+    done = etcdctl("etcdctl", f"https://etcd-client.{release.namespace}.svc.cluster.local:2379", "--cacert", files["ca.crt"],
+                   "--cert", files["tls.crt"], "--key", files["tls.key"], "--dial-timeout=60s", "--command-timeout=60s",
+                   *words, status=None)
+    return done.stdout + done.stderr
+
+
+def sync(release, before_resources=lambda: None):
+    """As Argo CD does it: from `helm template`, with the hooks of both an install and an upgrade."""
+    def apply(*items):
+        release.sh("kubectl apply -f -", stdin=yaml.safe_dump_all(items))
+
+    def note(item, name):
+        return item["metadata"].get("annotations", {}).get("helm.sh/" + name, "")
+
+    def run_hooks(phase):
+        hooks = [item for item in items if re.search(phase + "-(install|upgrade)", note(item, "hook"))]
+        for hook in sorted(hooks, key=lambda hook: int(note(hook, "hook-weight"))):
+            name = f"{hook['kind']}/{hook['metadata']['name']}"
+            release.sh("kubectl delete --ignore-not-found " + name)
+            apply(hook)
+            if hook["kind"] == "Job":
+                release.sh("kubectl wait --for condition=Complete --timeout 30m " + name)
+
+    items = list(yaml.safe_load_all(release.render()))
+    run_hooks("pre")
+    before_resources()
+    apply(*(item for item in items if not note(item, "hook")))
+    release.await_ready()
+    run_hooks("post")
