@@ -2,7 +2,7 @@
 careless = [files('careless_test.py'), etcd_exe, proto_descriptor_set]
 process_tests += [
   ['hostile-careless', 'ordinary', careless, {'fronts': 32}],
-  ['threads-careless', 'ordinary', careless + ['--seed', '2'], {'build': 'threads', 'fronts': 32}],
+  ['threads-careless', 'release', careless + ['--seed', '2'], {'build': 'threads', 'fronts': 32}],
   ['hostile-leaving', 'ordinary', [files('leaving_test.py'), etcd_exe]],
   ['hostile-port', 'ordinary', [files('port_test.py'), etcd_exe, '--cases', '20000'], {'fronts': 2}],
   ['hostile-port-long', 'release', [files('port_test.py'), etcd_exe, '--cases', '300000', '--seed', '2'],
