@@ -14,7 +14,7 @@ case $arch in amd64 | arm64 | ppc64el) options="$options enable-ec_nistp_64_gcc_
 # A static program cannot safely load the modules of the system that it runs on.
 options="$options no-shared no-module no-dso no-engine no-legacy"
 # The programs accept the same signatures as with OpenSSL 3.0, and use none of these protocols.
-options="$options no-ml-dsa no-ml-kem no-slh-dsa no-quic no-dtls no-cmp no-cms no-ts no-ct"
+options="$options no-ml-dsa no-slh-dsa no-quic no-dtls no-cmp no-cms no-ts no-ct"
 
 build() {
     export CROSS_COMPILE="$cross"

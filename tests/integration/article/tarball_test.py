@@ -12,6 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from harness import foreign
 from harness.hosts import Network
 from harness.programs import run
 from harness.verdict import skip, skip_part
@@ -41,6 +42,18 @@ def check_bare_root(unpacked, root):
                               *("/bin/" + tool for tool in TOOLS), "--root", root])
     if status:
         sys.exit(status)
+
+
+def check_post_quantum(unpacked, prefix):
+    """Handshakes on both ports, with a client that offers only X25519MLKEM768."""
+    try:
+        foreign.conda_install(prefix, "openssl>=3.5")
+    except foreign.Unavailable as reason:
+        skip_part(str(reason))
+        return
+    assert "X25519MLKEM768" in run(prefix / "bin/openssl", "list", "-kem-algorithms").stdout
+    subprocess.run([sys.executable, ROOT / "tests/integration/tls/settings_test.py", unpacked / "etcd", "key_exchange"],
+                   env=os.environ | {"OPENSSL": str(prefix / "bin/openssl")}, check=True)
 
 
 def check_no_module_is_loaded(host):
@@ -76,6 +89,7 @@ def main():
         assert sorted(path.name for path in unpacked.glob("etcd*")) == sorted([*TOOLS, "etcd-backup"]), \
             "people install etcd*"
         check_licenses(unpacked / "licenses")
+        check_post_quantum(unpacked, work / "openssl")
         check_cluster(tarball)
         check_bare_root(unpacked, work / "root")
 

@@ -140,7 +140,7 @@ def versions_and_suites():
 
 
 def key_exchange():
-    """No client needs a second hello. newest_libraries_test.py runs this with an OpenSSL that has ML-KEM."""
+    """No client needs a second hello. Tests of programs with ML-KEM name a client that has it in OPENSSL."""
     openssl, hybrid = os.environ.get("OPENSSL", "openssl"), "X25519MLKEM768"
     offers = {"X25519:P-256": "X25519,", "P-256:X25519": "prime256v1"}
     if hybrid in run(openssl, "list", "-kem-algorithms").stdout:
