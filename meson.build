@@ -9,8 +9,11 @@ cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments(
   '-Wconversion', '-Wno-sign-conversion', '-Wshadow', '-Wvla', '-Wmissing-prototypes',
   '-Wswitch-enum', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
+  '-Wformat=2', '-Wimplicit-fallthrough', '-Wtrampolines', '-Wbidi-chars=any',
+  '-Werror=implicit', '-Werror=incompatible-pointer-types', '-Werror=int-conversion',
   '-fno-omit-frame-pointer', '-fno-strict-aliasing', '-fno-semantic-interposition'),
   language: 'c')
+add_project_arguments('-Werror=format-security', language: 'c') # gcc refuses a probe of it alone
 # On arm64 this flag gives each function an entry in the global offset table, and Debian's static C
 # library can reach only the first 4,096 entries.
 if not (get_option('static') and host_machine.cpu_family() == 'aarch64')
@@ -33,18 +36,27 @@ if get_option('fuzz')
   add_project_link_arguments(fuzz_flags, language: 'c')
 endif
 
-# Hardening, as far as compiler and target have it; scripts/hardening.sh checks the result. CFLAGS and
+# OpenSSF's "Compiler Options Hardening Guide for C and C++", as far as compiler and target have it;
+# docs/internals/tools.md names the exceptions. scripts/hardening.sh checks the result. CFLAGS and
 # LDFLAGS come later on the command line, so a distribution's own choices win.
 if get_option('hardening')
   branch_flags = {'x86_64': '-fcf-protection=full', 'aarch64': '-mbranch-protection=standard'}
   add_project_arguments(cc.get_supported_arguments('-fstack-protector-strong',
-    '-fstack-clash-protection', branch_flags.get(host_machine.cpu_family(), [])), language: 'c')
+    '-fstack-clash-protection', '-fstrict-flex-arrays=3',
+    branch_flags.get(host_machine.cpu_family(), [])), language: 'c')
   add_project_link_arguments(cc.get_supported_link_arguments('-Wl,-z,relro', '-Wl,-z,now',
-    '-Wl,-z,noexecstack'), language: 'c')
+    '-Wl,-z,noexecstack', '-Wl,--no-copy-dt-needed-entries'), language: 'c')
+  level = get_option('optimization')
+  sanitized = (get_option('b_sanitize') != 'none' or get_option('fuzz')
+    or ' '.join(get_option('c_args')).contains('-fsanitize='))
+  # These give undefined behaviour a meaning, and so would hide it from the sanitizers.
+  if not sanitized and level not in ['0', 'g']
+    add_project_arguments(cc.get_supported_arguments('-fno-delete-null-pointer-checks',
+      '-fno-strict-overflow', '-fzero-init-padding-bits=all'), language: 'c')
+  endif
   # Fortified calls need the optimiser, and hide accesses from the sanitizers. A second definition
   # of the macro would be a warning.
-  level = get_option('optimization')
-  if get_option('b_sanitize') == 'none' and not get_option('fuzz') and cc.compiles('''
+  if not sanitized and cc.compiles('''
       #if !defined __OPTIMIZE__ || defined _FORTIFY_SOURCE
       #error
       #endif

@@ -24,11 +24,12 @@ static void token_name(char *name, unsigned i)
     snprintf(name, 24, "token/%04u", i);
 }
 
-static void put_number(struct rig *rig, const char *format, unsigned i, unsigned number)
+static void put_number(struct rig *rig, const char *prefix, unsigned i, const char *suffix,
+                       unsigned number)
 {
     char key[24];
     char value[24];
-    snprintf(key, sizeof(key), format, i);
+    snprintf(key, sizeof(key), "%s%04u%s", prefix, i, suffix);
     snprintf(value, sizeof(value), "%u", number);
     struct mvcc_put put = {.key = bytes_str(key), .value = bytes_str(value)};
     MUST_OK(mvcc_txn_put(rig->store, &put, NULL));
@@ -48,7 +49,7 @@ static void move_token(struct rig *rig, struct prng *prng, bool *alive)
     mvcc_delete_init(&del, &span);
     assert_true(mvcc_txn_delete_run(rig->store, &del, &budget));
     mvcc_delete_done(&del);
-    put_number(rig, "token/%04u", to, 0);
+    put_number(rig, "token/", to, "", 0);
     alive[from] = false;
     alive[to] = true;
 }
@@ -60,7 +61,7 @@ static void renew_tokens(struct rig *rig, const bool *alive)
     assert_int_equal(mvcc_txn_delete_mass(rig->store, &tokens), TOKENS);
     for (unsigned i = 0; i < TOKEN_KEYS; i++)
         if (alive[i])
-            put_number(rig, "token/%04u", i, 0);
+            put_number(rig, "token/", i, "", 0);
 }
 
 static void write_batches(struct shared *shared)
@@ -71,7 +72,7 @@ static void write_batches(struct shared *shared)
     prng_init(&prng, 3);
     mvcc_txn_begin(rig->store);
     for (unsigned i = 0; i < TOKENS; i++) {
-        put_number(rig, "token/%04u", i, 0);
+        put_number(rig, "token/", i, "", 0);
         alive[i] = true;
     }
     mvcc_txn_end(rig->store);
@@ -83,8 +84,8 @@ static void write_batches(struct shared *shared)
         for (uint64_t n = prng_below(&prng, 5); n > 0; n--) {
             unsigned pair = (unsigned)prng_below(&prng, PAIRS);
             mvcc_txn_begin(rig->store);
-            put_number(rig, "pair/%04u/a", pair, batch);
-            put_number(rig, "pair/%04u/b", pair, batch);
+            put_number(rig, "pair/", pair, "/a", batch);
+            put_number(rig, "pair/", pair, "/b", batch);
             move_token(rig, &prng, alive);
             if (prng_below(&prng, 400) == 0)
                 renew_tokens(rig, alive);
