@@ -78,8 +78,8 @@ struct mvcc_store {
     uint64_t replay_first; /* the first seq that was replayed; 0: none */
     uint64_t loaded_floor; /* of the checkpoint; 0: none */
 
-    _Atomic(struct mvcc_view *) view;
-    struct mvcc_view *replaced; /* by views that were published since the last retire */
+    _Atomic(struct published_view *) published;
+    struct epoch_item *replaced; /* the views that were replaced since the last retire */
     struct mvcc_pins pins;
 
     uint64_t floor;

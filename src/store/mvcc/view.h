@@ -32,7 +32,6 @@ struct mvcc_compact_hash {
 };
 
 struct mvcc_view {
-    struct epoch_item retired;
     const struct tree_node *root;    /* of the key index */
     const struct tree_node *buckets; /* of the small buckets */
     const struct revlog *log;

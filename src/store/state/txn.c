@@ -179,11 +179,7 @@ static void view_of(const struct txn_run *self, struct mvcc_view *ret_view)
             *ret_view = *mvcc_store_view(self->store);
         return;
     }
-    /* The core may be writing `retired`, so the copy leaves that out. */
-    _Static_assert(offsetof(struct mvcc_view, retired) == 0, "the copy begins behind it");
-    const size_t skipped = sizeof(ret_view->retired);
-    memcpy((char *)ret_view + skipped, (const char *)self->view + skipped,
-           sizeof(*ret_view) - skipped);
+    *ret_view = *self->view;
     ret_view->seq = self->seq;
 }
 
