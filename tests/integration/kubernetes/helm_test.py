@@ -231,9 +231,9 @@ def upgrades_from_the_previous_chart():
 
 def takes_back_failed_changes(helm=3):
     def fail_atomically(values, number, words):
-        with release.killed_upgrade("--atomic --set " + values) as upgrade:
+        """By its timeout. After a signal, Helm's upgrade goes on beside its rollback, and their hooks can collide."""
+        with release.killed_upgrade("--atomic --timeout 3m --set " + values) as upgrade:
             release.await_log(number, words)
-            upgrade.terminate()  # in place of its timeout
             assert "has been rolled back" in (said := upgrade.communicate(timeout=PATIENCE_S)[1]), said
         release.expect("kept")
 
