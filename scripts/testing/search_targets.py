@@ -57,6 +57,7 @@ class Fuzzer(Target):
         program, *arguments = self.test.command
         return [program, str(corpus), *arguments, f"-seed={seed}", f"-max_total_time={seconds}", f"-timeout={HANG_S}",
                 f"-report_slow_units={HANG_S}", "-print_final_stats=1", "-print_funcs=0",
+                "-entropic=0",  # in libFuzzer 14, that schedule takes up to 70 % of a large target's time
                 f"-artifact_prefix={folder}/findings/{self.name}-"]
 
     def repeat(self, seed: int, seconds: int, output: str) -> str:

@@ -155,16 +155,16 @@ static struct rpc_limits fuzz_limits(void)
 /* The socket takes `most` bytes at a time. */
 static void fuzz_output(struct rpc_conn *conn, size_t most)
 {
+    struct buf AUTO(buf_done) copy;
+    buf_init(&copy, 0);
     for (unsigned i = 0; i < 10000; i++) {
         struct iovec iov[8];
         unsigned count;
         size_t n = rpc_conn_output(conn, iov, 8, &count);
-        for (unsigned j = 0; j < count; j++) {
-            /* Every byte is looked at, so that a dangling one is seen. */
-            const volatile uint8_t *bytes = iov[j].iov_base;
-            for (size_t k = 0; k < iov[j].iov_len; k++)
-                (void)bytes[k];
-        }
+        /* The sanitizer checks every byte of a copy, and far faster than those of a loop. */
+        buf_clear(&copy);
+        for (unsigned j = 0; j < count; j++)
+            CHECK(err_ok(buf_append(&copy, bytes_of(iov[j].iov_base, iov[j].iov_len))));
         rpc_conn_wrote(conn, n < most ? n : most);
         if (n == 0)
             return;
