@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,8 +14,7 @@
 
 struct candidate {
     struct stock_item *item;
-    uint64_t bytes;   /* that its removal would free */
-    const char *mark; /* if its removal counts against the allowance */
+    uint64_t bytes; /* that its removal would free */
 };
 
 struct candidates {
@@ -43,31 +43,21 @@ static unsigned allowance_of(const struct stock *self)
     return count;
 }
 
-static const char *create_mark(const struct stock *self)
+static const char *unused_mark(const struct stock *self)
 {
-    for (unsigned number = 1; number <= STOCK_LOSS_MAX; number++) {
-        const char *path = mark_path(self, number);
-        int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-        if (file >= 0) {
-            close(file);
-            return path;
-        }
-    }
-    return NULL;
+    unsigned number = 1;
+    while (number < STOCK_LOSS_MAX && access(mark_path(self, number), F_OK) == 0)
+        number++;
+    return mark_path(self, number);
 }
 
-/* All or none. A removal that is not on record could be repeated each night. */
-static bool mark_all(const struct stock *self, struct candidates chosen)
+/* Sets errno if it fails. */
+static bool write_mark(const char *mark, int flags)
 {
-    size_t count = 0;
-    while (count < chosen.count && (chosen.items[count].mark = create_mark(self)))
-        count++;
-    if (count == chosen.count && (!count || err_ok(offline_sync_dir(self->folder))))
-        return true;
-    while (count > 0)
-        unlink(chosen.items[--count].mark);
-    return backup_say(false, "no old %s is removed, because that cannot be recorded in %s",
-                      self->noun, self->folder);
+    int file = open(mark, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
+    if (file >= 0)
+        close(file);
+    return file >= 0;
 }
 
 void stock_remove_marks(const struct stock *self)
@@ -142,21 +132,34 @@ static uint64_t take_oldest(struct candidates *list, uint64_t lack_bytes)
 
 /* ── Removing ── */
 
-static size_t remove_all(const struct stock *self, struct candidates list)
+static bool report_removal(const struct stock *self, const char *path, bool is_removed)
 {
-    size_t count = 0;
-    for (size_t i = list.count; i-- > 0;) {
-        struct stock_item *item = list.items[i].item;
-        if (unlink(item->path) == 0 || errno == ENOENT) {
-            backup_say(0, "removed %s: the new %s needs its disk space", item->path, self->noun);
-            count++;
-            continue;
-        }
-        backup_say(0, "cannot remove %s: %s", item->path, strerror(errno));
-        if (list.items[i].mark)
-            unlink(list.items[i].mark);
-    }
-    return count;
+    if (!is_removed)
+        return backup_say(false, "cannot remove %s: %s", path, strerror(errno));
+    return backup_say(true, "removed %s: the new %s needs its disk space", path, self->noun);
+}
+
+static bool remove_file(const struct stock *self, const char *path)
+{
+    return report_removal(self, path, unlink(path) == 0 || errno == ENOENT);
+}
+
+/* The mark comes first, because a removal that is not on record could be repeated each night. */
+static bool remove_on_record(const struct stock *self, const char *path)
+{
+    const char *mark = unused_mark(self);
+    bool is_marked = write_mark(mark, O_CREAT | O_EXCL);
+    /* A full XFS refuses even an empty file, so the backup itself becomes the mark. That is only
+     * the second choice, because it cuts off a program that is reading this backup. */
+    if (!is_marked && (errno == ENOSPC || errno == EDQUOT) && access(path, W_OK) == 0)
+        return report_removal(self, path, rename(path, mark) == 0 && write_mark(mark, O_TRUNC));
+    if (!is_marked || !err_ok(offline_sync_dir(self->folder)))
+        backup_say(0, "%s stays, because its removal cannot be recorded", path);
+    else if (remove_file(self, path))
+        return true;
+    if (is_marked)
+        unlink(mark);
+    return false;
 }
 
 bool stock_make_space(const struct stock *self, const struct space *space, uint64_t bytes)
@@ -178,11 +181,13 @@ bool stock_make_space(const struct stock *self, const struct space *space, uint6
                 self->noun, STOCK_LOSS_MAX);
         return false;
     }
-    if (!mark_all(self, chosen))
-        return false;
     if (chosen.count)
         backup_say(0, "warning: %s is short of disk space, so fewer %s than BACKUP_KEEP may stay",
                    space->folder, self->plural);
-    size_t count = remove_all(self, expired);
-    return count + remove_all(self, chosen) > 0;
+    bool has_removed = false;
+    for (size_t i = expired.count; i-- > 0;)
+        has_removed |= remove_file(self, expired.items[i].item->path);
+    for (size_t i = chosen.count; i-- > 0 && remove_on_record(self, chosen.items[i].item->path);)
+        has_removed = true;
+    return has_removed;
 }

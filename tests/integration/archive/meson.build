@@ -16,6 +16,7 @@ process_tests += [
   ['archive-drill', 'ordinary', [files('drill_test.py'), etcd_exe, backup_exe], {'fronts': 0}],
   ['archive-space', 'ordinary', [files('space_test.py'), etcd_exe, backup_exe], {'fronts': 0}],
   ['archive-nights', 'ordinary', [files('nights_test.py'), etcd_exe, backup_exe, clock_shift], {'fronts': 0}],
+  ['archive-nights-xfs', 'release', [files('nights_test.py'), etcd_exe, backup_exe, clock_shift, 'a_full_xfs_rotates']],
   ['archive-nights-sixty', 'release', [files('nights_test.py'), etcd_exe, backup_exe, clock_shift, 'sixty_nights'],
     {'build': 'plain'}],
   ['archive-releases', 'release', [files('releases_test.py'), archive_programs], {'build': 'plain'}],

@@ -2,7 +2,8 @@
 
     nights_test.py ETCD ETCD_BACKUP CLOCK_SHIFT [CASE...]
 
-The case sixty_nights runs only if it is named. It prints a comparison with 0.4.0 and 0.5.0.
+The cases a_full_xfs_rotates and sixty_nights run only if they are named. The latter prints a comparison with 0.4.0
+and 0.5.0.
 """
 import contextlib
 import os
@@ -18,8 +19,8 @@ from harness import foreign
 from harness.client import Client
 from harness.clock import DAY_S
 from harness.cluster import Cluster
-from harness.disks import hide_mounts
-from harness.programs import run
+from harness.disks import MKFS, hide_mounts
+from harness.programs import need, run
 from harness.verdict import leave, run_cases, skip
 
 ETCD, BACKUP, CLOCK_SHIFT = map(os.path.abspath, sys.argv[1:4])
@@ -168,6 +169,29 @@ def only_an_early_deletion_is_a_loss(site):
         assert site.metric(LOST) == 0
 
 
+def a_full_xfs_rotates(member):
+    """It refuses even an empty file. No member shares this disk, so nothing is reserved."""
+    need("mkfs.xfs")
+    with open_site(member, "copy") as site, tempfile.NamedTemporaryFile(dir=member.cluster.dir) as image:
+        image.truncate(300 * MIB)
+        run(*MKFS["xfs"], image.name)
+        if run("mount", "-o", "loop", image.name, site.disk, status=None).returncode:
+            skip("XFS cannot be mounted")
+        try:
+            del site.settings["BACKUP_MEMBER_DIR"]
+            for key in 1, 2:
+                grow(member, key, MIB)
+            old = site.nights(5)
+            with open(site.disk / "other", "ab", buffering=0) as other, contextlib.suppress(OSError):
+                os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(site.disk).free - 2 * MIB)
+                while True:
+                    other.write(bytes(4 * KIB))
+            assert "No space" in run("touch", site.disk / "empty", status=1).stderr
+            assert site.nights(1)[:-1] == old[2:] and not list(site.disk.rglob(".etcd-*"))
+        finally:
+            run("umount", site.disk)
+
+
 def sixty_nights(member):
     """The store grows until the disk is too small for 14. In some nights, other files take a share of that space."""
     space, taken = 28 * MIB, {18: .85, 27: .35, 34: 1, 35: 1, 36: 1, 46: .1, 53: .6, 54: .6}
@@ -198,7 +222,7 @@ def main():
              only_an_early_deletion_is_a_loss]
     with Cluster(ETCD) as cluster:
         grow(cluster.members[0], 0, 512 * KIB)
-        run_cases(cases + [sixty_nights] * bool(sys.argv[4:]), cluster.members[0], only=sys.argv[4:])
+        run_cases(cases + [a_full_xfs_rotates, sixty_nights] * bool(sys.argv[4:]), cluster.members[0], only=sys.argv[4:])
 
 
 if __name__ == "__main__":
