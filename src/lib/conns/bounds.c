@@ -94,7 +94,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .lease_items.max_bytes = LEASE_ASKS_MAX * BOUND_ITEM_BYTES,
         .large.lock = PTHREAD_MUTEX_INITIALIZER,
         .large.max_bytes = part_of(LARGE_BYTES_FULL, room, 1),
-        .large.aside_bytes_max = memory_bytes / ASIDE_PARTS,
+        .large.aside_bytes_max = MIN(memory_bytes / ASIDE_PARTS, LARGE_BYTES_FULL),
         .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
         .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
         .posted.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),

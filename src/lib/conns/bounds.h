@@ -23,8 +23,7 @@ struct large_bound {
     pthread_mutex_t lock;
     size_t max_bytes, used_bytes;
     size_t aside_bytes_max, aside_bytes;
-    unsigned holder_count; /* messages with memory, also those that are set aside */
-    struct list waiting;   /* connections of all loops, by large_node, in turn */
+    struct list waiting; /* connections of all loops, by large_node, in turn */
     uint64_t waiting_since_ms;
     atomic_bool is_paused; /* they wait because of bounds_are_congested; read without the lock */
 };

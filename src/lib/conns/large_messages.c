@@ -56,7 +56,6 @@ static void take_memory(struct large_bound *bound, struct large_message *message
     list_remove(&conn->large_node);
     if (!list_empty(&conn->large_waiting))
         list_push(&bound->waiting, &conn->large_node);
-    bound->holder_count++;
     bound->used_bytes += message->bytes;
     conn->large_bytes += message->bytes;
     message->holds_memory = true;
@@ -124,7 +123,6 @@ void large_messages_release(struct large_message *message)
             bound->aside_bytes -= message->bytes;
         else
             bound->used_bytes -= message->bytes;
-        bound->holder_count--;
         conn->large_bytes -= message->bytes;
     } else if (list_empty(&conn->large_waiting)) {
         list_remove(&conn->large_node);
@@ -178,8 +176,8 @@ static void make_way(struct large_message *message)
 {
     struct client_conns *set = message->conn->set;
     struct large_bound *bound = lock(set);
-    if (bound->holder_count < set->config.bounds->front_count && !bound->is_paused &&
-        bound->aside_bytes + message->bytes <= bound->aside_bytes_max && next_waiting(bound)) {
+    if (!bound->is_paused && bound->aside_bytes + message->bytes <= bound->aside_bytes_max &&
+        next_waiting(bound)) {
         message->is_aside = true;
         bound->aside_bytes += message->bytes;
         bound->used_bytes -= message->bytes;

@@ -5,8 +5,7 @@
  * Nothing is granted while bounds_are_congested.
  *
  * In a small container, one or two slow uploads would fill the bound. So a slow message that holds
- * up others is set aside: it goes on outside the bound. That ends once as many messages
- * hold memory as there are loops, or at aside_bytes_max.
+ * up others is set aside: it goes on outside the bound, while aside_bytes_max permits.
  *
  *     waiting ──any loop frees memory──> granted ──its own loop wakes──> arriving
  *

@@ -273,7 +273,7 @@ def half_of_large_messages(address, _cluster):
         yield
         put_large(address)
         assert not ended_any(first), "it had to wait until another was sent away"
-    many = [half(hb.connect(address), [1]) for _ in range(60)]
+    many = [half(hb.connect(address), [1]) for _ in range(100)]
     for s in many:
         ended_any(s)  # the member has read it
     put_large(address)

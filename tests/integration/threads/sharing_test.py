@@ -23,8 +23,8 @@ AT_REST_KIB = (16 << 10) + THREADS * 256  # as in the manual
 LARGE_PUT = rpc.PutRequest(key=b"large", value=bytes(1200000))
 
 
-def lone(*flags, memory_mib=None):
-    cluster = Cluster(ETCD, flags=["--client-threads=%d" % THREADS, "--election-timeout=50000", *flags])
+def lone(*flags, memory_mib=None, threads=THREADS):
+    cluster = Cluster(ETCD, flags=["--client-threads=%d" % threads, "--election-timeout=50000", *flags])
     if memory_mib:
         cluster.members[0].wrapper = made_up_host(cluster.dir, {"memory.max": memory_mib * MIB})
     return cluster, cluster.members[0]
@@ -47,20 +47,26 @@ def call_all(clients, method, request):
 class StalledPut:
     """Sends all but the last byte of 1.5 MB, which is as much as the slowest sender must send in 90 s."""
 
-    def __init__(self, member):
+    def __init__(self, member, streams=(1,), value_bytes=1500000):
         self.socket = http2.connect(member.client)
         self.frames = http2.Frames(self.socket)
-        self.socket.sendall(http2.opening() + http2.frame(http2.HEADERS, http2.END_HEADERS, 1, http2.grpc_headers(PUT)))
-        rest, window = http2.grpc_message(field(1, b"stalled") + field(2, bytes(1500000)))[:-1], 65535
+        self.socket.sendall(http2.opening())
+        for stream in streams:
+            self.send(stream, http2.grpc_message(field(1, b"stalled") + field(2, bytes(value_bytes)))[:-1])
+
+    def send(self, stream, rest):
+        self.socket.sendall(http2.frame(http2.HEADERS, http2.END_HEADERS, stream, http2.grpc_headers(PUT)))
+        window = 65535
         while rest:
             size = min(window, 16384, len(rest))
-            self.socket.sendall(http2.frame(http2.DATA, 0, 1, rest[:size]))
+            self.socket.sendall(http2.frame(http2.DATA, 0, stream, rest[:size]))
             rest, window = rest[size:], window - size
             while not window:
-                _, _, stream, payload = self.frames.until(http2.WINDOW_UPDATE)
-                window += struct.unpack(">I", payload)[0] if stream == 1 else 0
+                _, _, widened, payload = self.frames.until(http2.WINDOW_UPDATE)
+                window += struct.unpack(">I", payload)[0] if widened == stream else 0
 
     def can_finish(self):
+        """The failure of any stream would come before the first one's answer."""
         with self.socket:
             self.socket.sendall(http2.frame(http2.DATA, http2.END_STREAM, 1, bytes(1)))
             return not self.frames.until(http2.HEADERS)[1] & http2.END_STREAM
@@ -74,6 +80,15 @@ def a_stalled_upload_holds_up_nobody():
         with client_at_each_thread(member) as clients:
             for client in clients:  # in turn, because a queue that lasts for 5 s rightly ends the stalled upload
                 client.kv.Put(LARGE_PUT, timeout=PATIENCE_S)
+        assert stalled.can_finish()
+
+
+def stalled_streams_hold_up_nobody():
+    """However few threads there are. Together, the streams leave too little for the large write."""
+    cluster, member = lone(memory_mib=128, threads=1)
+    with cluster, Client(member) as client:
+        stalled = StalledPut(member, streams=(1, 3, 5, 7), value_bytes=270000)
+        client.kv.Put(LARGE_PUT, timeout=PATIENCE_S)
         assert stalled.can_finish()
 
 
@@ -152,5 +167,5 @@ ETCD, DISK_FAULT, *ONLY = sys.argv[1:]
 if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 leave(run_cases([a_stalled_upload_holds_up_nobody, a_stalled_upload_makes_way_for_other_threads, large_writes_wait_before_the_core,
-                 one_connection_gets_more_than_its_threads_part, sorts_take_turns, an_idle_member_gives_its_spares_back],
-                only=ONLY))
+                 one_connection_gets_more_than_its_threads_part, sorts_take_turns, an_idle_member_gives_its_spares_back,
+                 stalled_streams_hold_up_nobody], only=ONLY))
