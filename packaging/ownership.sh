@@ -42,8 +42,10 @@ is_packaged_unit() { # name
     systemctl show -p FragmentPath "$1" | grep -Eq "=(/usr)?/lib/systemd/system/$1\$"
 }
 
+# A drop-in may wrap the program in a script, and the operator's own unit may run the program.
 runs_our_archiver() {
-    systemctl show -p ExecStart etcd-archive.service | grep -Eq '[= ]/usr/(bin|libexec)/etcd-backup '
+    is_packaged_unit etcd-archive.service ||
+        systemctl show -p ExecStart etcd-archive.service | grep -Eq '[= ]/usr/(bin|libexec)/etcd-backup '
 }
 
 # Before a package is removed.

@@ -15,10 +15,11 @@ arch=$(uname -m)
 [ "$arch" = aarch64 ] && arch=arm64
 name=etcd-v$version-linux-$arch
 # Programs lie at the top, as in etcd's own tarballs: `tar -xf` into a folder of the PATH works.
+# So none may have the name of a system's command, such as `install`.
 mkdir "$work/$name"
 mv "$work"/tree/usr/bin/* "$work/$name/"
-expand_script packaging/tarball-install >"$work/$name/install"
-chmod 755 "$work/$name/install"
+expand_script packaging/tarball-install >"$work/$name/install-coracle"
+chmod 755 "$work/$name/install-coracle"
 # Nothing else there may begin with "etcd", because people install etcd*.
 for doc in README.md CHANGELOG.md SECURITY.md LICENSE docs licenses; do
     [ ! -e "$work/tree/usr/share/doc/coracle/$doc" ] || cp -al "$work/tree/usr/share/doc/coracle/$doc" "$work/$name/"

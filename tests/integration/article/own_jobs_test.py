@@ -59,12 +59,14 @@ def check_package(host, install, upgrade, remove):
     check_refusals(host, install, IN_THE_WAY)
     ours = "etcd.service etcd-archive.service etcd-backup.timer etcd-drill.timer"
     host.sh(install + " && echo BACKUP_ARCHIVE=/var/backups/archive >>/etc/etcd/backup.conf && systemctl enable --now " + ours)
+    host.sh("mkdir /etc/systemd/system/etcd-archive.service.d && printf '[Service]\\nExecStart=\\nExecStart=/usr/bin/env"
+            " etcd-backup follow\\n' >/etc/systemd/system/etcd-archive.service.d/wrapper.conf && systemctl daemon-reload")
     archiver = host.sh("systemctl show -p InvocationID etcd-archive")
     host.sh(upgrade)
     assert host.sh("systemctl show -p InvocationID etcd-archive") != archiver
     host.sh(remove)
     assert host.try_sh("systemctl is-active " + ours)[0] and not host.sh("find /etc/systemd -path '*.wants/etcd*'")
-    host.sh("rm -rf /var/lib/etcd /var/lib/coracle /etc/systemd/system/etcd.service.d")
+    host.sh("rm -rf /var/lib/etcd /var/lib/coracle /etc/systemd/system/etcd*.service.d")
     check_jobs_outlast(host, install, upgrade, remove)
 
 
@@ -82,7 +84,7 @@ def rpm(network, work):
 
 
 def tarball(network, work):
-    host, install = new_host(network), "/root/etcd-v*/install"
+    host, install = new_host(network), "/root/etcd-v*/install-coracle"
     host.sh("tar -C /root -xf " + run(ROOT / "scripts/package-tarball.sh", work, BUILD, timeout_s=600).stdout)
     check_refusals(host, install, IN_THE_WAY | {"/usr/lib/systemd/system/etcd.service": SERVICE})
     host.sh(install + " && systemctl start etcd && systemctl start etcd-backup && systemctl stop etcd")

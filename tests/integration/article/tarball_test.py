@@ -88,6 +88,8 @@ def main():
         unpacked = work / tarball.name.removesuffix(".tar.gz")
         assert sorted(path.name for path in unpacked.glob("etcd*")) == sorted([*TOOLS, "etcd-backup"]), \
             "people install etcd*"
+        assert not any(shutil.which(path.name) for path in unpacked.iterdir() if not path.name.startswith("etcd")), \
+            "people unpack it into /usr/local/bin"
         check_licenses(unpacked / "licenses")
         check_post_quantum(unpacked, work / "openssl")
         check_cluster(tarball)
