@@ -230,11 +230,12 @@ def upgrades_from_the_previous_chart():
 
 
 def takes_back_failed_changes(helm=3):
-    def fail_atomically(values, number, words):
-        """By its timeout. After a signal, Helm's upgrade goes on beside its rollback, and their hooks can collide."""
-        with release.killed_upgrade("--atomic --timeout 3m --set " + values) as upgrade:
+    def fail_atomically(values, number, words, timeout):
+        """By its timeout, which must also suffice for the rollback. After a signal, Helm's upgrade would go on beside
+        its rollback, and their hooks could collide."""
+        with release.killed_upgrade(f"--atomic --timeout {timeout} --set {values}") as upgrade:
             release.await_log(number, words)
-            assert "has been rolled back" in (said := upgrade.communicate(timeout=PATIENCE_S)[1]), said
+            assert "has been rolled back" in (said := upgrade.communicate(timeout=3 * PATIENCE_S)[1]), said
         release.expect("kept")
 
     with Release(f"back-{helm}", helm=helm, auth={"enabled": True}) as release:
@@ -249,10 +250,10 @@ def takes_back_failed_changes(helm=3):
             assert "has been rolled back" in (said := release.sh(command, status=1).stderr), said
         assert "/mistyped" in release.sh("kubectl logs job/etcd-check").stdout and release.uids() == before
 
-        fail_atomically("settings.ETCD_QUOTA_BACKEND_BYTES=8Gi,preflight=false", 2, "8Gi")
+        fail_atomically("settings.ETCD_QUOTA_BACKEND_BYTES=8Gi,preflight=false", 2, "8Gi", "4m")
         release.sh(STOP)
         assert "does not exist" in release.sh(UPGRADE + " --set restore.id=a,restore.claim=no,restore.snapshot=a", status=1).stderr
-        fail_atomically("restore.id=a,restore.timeline=1", 0, "/mistyped")
+        fail_atomically("restore.id=a,restore.timeline=1", 0, "/mistyped", "8m")
         assert release.voters() == voters and not any("initContainers" in pod["spec"] for pod in release.pods().values())
 
 
@@ -478,7 +479,7 @@ def runs_the_manifests():
     with Release("coracle") as release:
         def copy_manifests(root):
             release.sh(f"mkdir -p packaging; cp -r {root}/packaging/container packaging;"
-                       'sed -i "s/:latest/:$IMAGE_TAG/; s/200m/20m/" packaging/container/*')
+                       'sed -i "s/:latest/:$IMAGE_TAG/; s/200m/20m/" packaging/container/*.yaml')
 
         rollout = "\nkubectl rollout status statefulset/etcd"
         copy_manifests("$NODE/0.3.0")
