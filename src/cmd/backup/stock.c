@@ -187,7 +187,7 @@ bool stock_make_space(const struct stock *self, const struct space *space, uint6
     bool has_removed = false;
     for (size_t i = expired.count; i-- > 0;)
         has_removed |= remove_file(self, expired.items[i].item->path);
-    for (size_t i = chosen.count; i-- > 0 && remove_on_record(self, chosen.items[i].item->path);)
-        has_removed = true;
+    for (size_t i = chosen.count; i-- > 0;)
+        has_removed |= remove_on_record(self, chosen.items[i].item->path);
     return has_removed;
 }
