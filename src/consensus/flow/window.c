@@ -6,7 +6,7 @@ enum {
     PIPELINE_BYTES = 16 << 20, /* raft has no more in flight, and the log syncs half at once */
     SHARE_BYTES_MIN = PIPELINE_BYTES / 3,
     PERIOD_MS = 2000,
-    TIME_MS_MIN = 5000,     /* an impatient client must not narrow the window for all */
+    TARGET_MS = 4000,       /* for all: no client's deadline narrows or widens the others' window */
     STEP_BYTES = 128 << 10, /* evens out the limits of members */
     LIMIT_MS = 8000,
 };
@@ -40,9 +40,8 @@ void flow_window_measure(struct flow_window *self, const struct flow_write *writ
     }
 
     /* By Little's law, the latency of a busy cluster grows with the bytes in flight. */
-    uint64_t target_ms = MAX(flow_write_time_ms(write), TIME_MS_MIN) * 4 / 5;
-    size_t fitting_bytes = write->flight_bytes * target_ms / latency_ms + STEP_BYTES;
-    if (latency_ms <= target_ms) {
+    size_t fitting_bytes = write->flight_bytes * TARGET_MS / latency_ms + STEP_BYTES;
+    if (latency_ms <= MAX(flow_write_time_ms(write) * 4 / 5, TARGET_MS)) {
         self->limit_bytes = MAX(self->limit_bytes, fitting_bytes);
     } else if (now_ms >= write->due_ms || now_ms < self->limit_until_ms) {
         self->limit_bytes = fitting_bytes;

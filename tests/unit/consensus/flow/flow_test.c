@@ -148,6 +148,25 @@ static void narrow_links_stay_busy_under_overload(void **ctx)
     assert_in_range(check_narrow_links(), 1, 4600);
 }
 
+static void a_bulk_writers_longer_deadline_keeps_no_modest_write_out(void **ctx)
+{
+    for (unsigned kb_per_s = 2000; kb_per_s <= 3500; kb_per_s += 500) {
+        struct model m;
+        model_init(&m, kb_per_s);
+        m.kb_per_s = kb_per_s;
+        m.batch_bytes = 500000;
+        m.clients[0] =
+            (struct client){.bytes = 500000, .callers = 40, .timeout_ms = MODEL_TIMEOUT_MS};
+        m.clients[MODEST] = (struct client){.connection = 1, .bytes = 500, .per_s = 10};
+        model_run(&m, 30000);
+        model_forget_outcomes(&m);
+        model_run(&m, 30000);
+        assert_int_equal(failures(&m.clients[MODEST]), 0);
+        assert_true(m.clients[0].outcome.good * 500 / 30 > kb_per_s * 9 / 10);
+        model_finish(&m);
+    }
+}
+
 static void very_narrow_links_stay_busy_with_several_overloaded_members(void **ctx)
 {
     struct model m;
@@ -430,6 +449,7 @@ int main(void)
         cmocka_unit_test(refusals_end_after_a_long_overload_on_slow_syncs),
         cmocka_unit_test(a_modest_write_is_not_held_at_several_overloaded_members),
         cmocka_unit_test(narrow_links_stay_busy_under_overload),
+        cmocka_unit_test(a_bulk_writers_longer_deadline_keeps_no_modest_write_out),
         cmocka_unit_test(very_narrow_links_stay_busy_with_several_overloaded_members),
         cmocka_unit_test(writes_that_leave_at_their_last_moment_do_not_keep_the_window_small),
         cmocka_unit_test(an_impatient_client_proves_no_overload),
