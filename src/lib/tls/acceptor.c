@@ -18,6 +18,8 @@
 #define STEPS_PER_THREAD 16 /* that may wait for a thread when a handshake begins */
 #define PATIENCE_MS      1000
 #define PAUSE_MS         10000 /* a client that is silent for longer is not just busy */
+#define BURST_MS         500
+#define LATECOMERS_MAX   64 /* so many can overtake a burst in the queue */
 #define QUEUE_POLL_MS    100
 #define SLICE_NS         500000
 #define CHECKS_MAX       256 /* that wait for a name server */
@@ -264,13 +266,27 @@ static void on_first_bytes(struct arrival *self)
 
 /* ---- The queue --------------------------------------------------------------------------- */
 
+/* A new client overtakes a burst. In a steady stream it is soon no longer the newest, and would
+ * wait until the stalled clients are given up. */
+static bool queue_keeps_growing(struct tls_acceptor *self, uint64_t stalled_at_ms)
+{
+    if (self->counts[QUEUED] <= LATECOMERS_MAX)
+        return false;
+    struct list *node = self->arrivals[QUEUED].prev;
+    for (unsigned i = 0; i < LATECOMERS_MAX; i++)
+        node = node->prev;
+    return LIST_ENTRY(node, struct arrival, node)->since_ms >
+           MAX(stalled_at_ms, oldest(self, QUEUED)->since_ms + BURST_MS);
+}
+
 /* If no more handshakes can be set aside: whether the queue waits for this one. */
 static bool is_worth_waiting_for(const struct arrival *arrival)
 {
-    const struct tls_acceptor *self = arrival->acceptor;
+    struct tls_acceptor *self = arrival->acceptor;
     uint64_t now_ms = io_loop_now_ms(self->config.loop);
     return self->counts[STALLED] + self->counts[QUEUED] <= self->config.storm_max &&
-           now_ms < arrival->since_ms + PAUSE_MS && now_ms >= self->wary_until_ms;
+           now_ms < arrival->since_ms + PAUSE_MS && now_ms >= self->wary_until_ms &&
+           !queue_keeps_growing(self, arrival->since_ms + PATIENCE_MS);
 }
 
 /* Clients that begin a handshake and fall silent would otherwise hold all places for 20 s. While

@@ -36,7 +36,8 @@ struct tls_acceptor_config {
     unsigned connections_max; /* above it, the connection that was silent longest is closed */
     unsigned stalled_max;     /* handshakes that go on without a place */
     /* Up to so many stalled and queued connections, the queue rather waits than closing a handshake
-     * beyond stalled_max, unless stalled clients have proved not to finish. */
+     * beyond stalled_max, unless stalled clients have proved not to finish, or new ones keep
+     * coming. */
     unsigned storm_max;
 };
 

@@ -133,8 +133,9 @@ class Crowd:
             assert client.tls.read().startswith(b"HTTP/1.1 200")
 
 
-def a_storm_in_a_container():
-    """More clients pause than 64 MiB have memory for. None is cut off, and new clients overtake the queued ones."""
+@contextlib.contextmanager
+def paused_storm():
+    """More clients pause than 64 MiB have memory for."""
     server = contained()
     clock = Clock(os.path.join(server.cluster.dir, "clock"), os.path.abspath(CLOCK_LIBRARY))
     server.environment.update(clock.environment)
@@ -143,6 +144,12 @@ def a_storm_in_a_container():
         wait_for(lambda: storm.begun() == 512, lambda: "512 handshakes begin, not %d" % storm.begun())
         clock.leap(5)
         wait_for(lambda: storm.begun() > 512 + 128, "the memory for handshakes is used up")
+        yield server, clock, storm
+
+
+def a_storm_in_a_container():
+    """None is cut off, and new clients overtake the queued ones."""
+    with paused_storm() as (server, clock, storm):
         newcomers = Crowd(server, 50)
         while not newcomers.begun():
             before = storm.begun()
@@ -152,6 +159,19 @@ def a_storm_in_a_container():
         storm.finish()
         newcomers.assert_served()
         storm.assert_served()
+
+
+def a_stream_of_stalled_clients_in_a_container():
+    """A new client amid them is neither the oldest nor the newest in the queue."""
+    with paused_storm() as (server, clock, _):
+        crowds = [Crowd(server, count) for count in (100, 1, 100)]
+        newcomer = crowds[1]
+        for _ in range(4):  # the storm's handshakes stay younger than 10 s
+            clock.leap(1)
+            if newcomer.waiting.select(5):
+                break
+        newcomer.finish()
+        newcomer.assert_served()
 
 
 def stalled_clients_in_a_container():
@@ -268,4 +288,5 @@ def mutations():
 
 
 main(silent_and_slow, a_busy_host_finishes_its_handshakes, a_few_slow_clients_shield_no_stalled_ones, too_many_stall,
-     in_small_pieces, stop_during_handshakes, mutations, a_storm_in_a_container, stalled_clients_in_a_container)
+     in_small_pieces, stop_during_handshakes, mutations, a_storm_in_a_container, stalled_clients_in_a_container,
+     a_stream_of_stalled_clients_in_a_container)

@@ -5,7 +5,7 @@ process_tests += [
     'a_busy_host_finishes_its_handshakes', 'a_few_slow_clients_shield_no_stalled_ones', 'too_many_stall',
     'in_small_pieces', 'stop_during_handshakes', 'mutations'], {'fronts': 32}],
   ['tls-crowds-contained', 'ordinary', [files('crowds_test.py'), etcd_exe, clock_shift, 'a_storm_in_a_container',
-    'stalled_clients_in_a_container'], {'build': 'plain', 'fronts': 32}],
+    'stalled_clients_in_a_container', 'a_stream_of_stalled_clients_in_a_container'], {'build': 'plain', 'fronts': 32}],
   ['tls-crowds-memory', 'ordinary', [files('crowds_test.py'), etcd_exe, clock_shift, 'silent_and_slow'],
     {'build': 'plain', 'fronts': 32}],
   ['tls-expiry', 'ordinary', [files('expiry_test.py'), etcd_exe]],
