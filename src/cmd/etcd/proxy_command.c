@@ -182,7 +182,7 @@ void proxy_process_serve(struct proxy_process *self)
     struct container_health health;
     supervisor_init(&supervisor, io_loop_now_ms(self->loop));
     supervisor_ready(&supervisor);
-    container_health_init(&health, self->loop, CONTAINER_HEALTH_PROXY_PATIENCE_MS);
+    container_health_init(&health, self->loop, CONTAINER_HEALTH_PROXY_PATIENCE_MS, NULL, NULL);
     io_loop_run(self->loop);
     container_health_done(&health);
     supervisor_stopping(&supervisor);

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -30,10 +31,26 @@ static void answer(void *ctx, int fd, const struct io_address *from)
     (void)close(fd);
 }
 
+/* Then peers may refuse this member's certificate just because its name is not published yet. */
+static bool uses_dockers_names(void)
+{
+    char text[4096] = "";
+    FILE *file = fopen("/etc/resolv.conf", "re");
+    if (!file)
+        return false;
+    (void)!fread(text, 1, sizeof(text) - 1, file);
+    (void)fclose(file);
+    return strstr(text, "nameserver 127.0.0.11") != NULL;
+}
+
 static void end_patience(void *ctx)
 {
     struct container_health *self = ctx;
-    self->has_started = true;
+    if (!self->has_started && self->is_refused && self->is_refused(self->ctx) &&
+        !uses_dockers_names())
+        io_loop_timer_after(self->loop, &self->patience, self->patience_ms);
+    else
+        self->has_started = true;
 }
 
 /* The loop does not run while a large store loads, and that time is no wait for other members. */
@@ -44,9 +61,10 @@ static void begin_patience(void *ctx)
 }
 
 void container_health_init(struct container_health *self, struct io_loop *loop,
-                           uint64_t patience_ms)
+                           uint64_t patience_ms, bool (*is_refused)(void *ctx), void *ctx)
 {
-    *self = (struct container_health){.loop = loop, .patience_ms = patience_ms};
+    *self = (struct container_health){
+        .loop = loop, .patience_ms = patience_ms, .is_refused = is_refused, .ctx = ctx};
     struct io_listener_config config = {.accepted = answer, .ctx = self};
     /* A failure is no reason not to start: the container may have another member already. */
     if (!getenv("CORACLE_CONTAINER_HEALTH") || find_address(&config.address).code ||

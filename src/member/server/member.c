@@ -140,6 +140,12 @@ static void tell_supervisor(struct member_run *self, const struct replica_view *
     supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, obstacle, now_ms);
 }
 
+static bool is_refused_by_peers(void *ctx)
+{
+    const struct member_run *self = ctx;
+    return member_tls_dial_failure(&self->tls) || (self->life && self->life->bridge.refusal);
+}
+
 static void view_changed(void *ctx)
 {
     struct member_run *self = ctx;
@@ -606,7 +612,8 @@ static err set_up(struct member_run *self, const char **ret_reason)
     *ret_reason = "out of descriptors or threads";
     TRY(io_loop_new(&self->loop));
     TRY(io_workers_new(RESOLVERS, &self->resolvers));
-    container_health_init(&self->container_health, self->loop, CONTAINER_HEALTH_MEMBER_PATIENCE_MS);
+    container_health_init(&self->container_health, self->loop, CONTAINER_HEALTH_MEMBER_PATIENCE_MS,
+                          is_refused_by_peers, self);
     io_timer_init(&self->stop_timer, stop_timer_fired, self);
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);

@@ -107,6 +107,29 @@ def hung_member():
             wait_health(second, status)
 
 
+def refused_members():
+    """Swarm's rolling update stops at a member that does not become healthy. One whose peers are down does."""
+    run("etcdutl", "cert", "create", "strangers", "member=localhost,127.0.0.1")
+
+    def member(port, peer_port, shows="tls"):
+        url, client_url = f"https://127.0.0.1:{port}", f"http://127.0.0.1:{port + 100}"
+        return container(
+            "--network=host", f"--volume={Path.cwd()}:/files", OURS, "etcd", f"--name={port}",
+            f"--initial-cluster={port}={url},{peer_port}=https://127.0.0.1:{peer_port}",
+            f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}",
+            f"--listen-client-urls={client_url}", f"--advertise-client-urls={client_url}",
+            f"--peer-cert-file=/files/{shows}/member-peer.crt", f"--peer-key-file=/files/{shows}/member-peer.key",
+            "--peer-trusted-ca-file=/files/tls/peer-ca.crt")
+
+    with member(3101, 3102) as wary, member(3102, 3101, shows="strangers") as stranger, member(3103, 3101) as foreign:
+        for name in wary, stranger, foreign:
+            poll(lambda name=name: inspect(name)["State"]["Health"]["Log"], "its first check")
+        with member(3104, 3105) as alone:
+            wait_health(alone, "healthy")
+        for name in wary, stranger, foreign:
+            assert "has not reported its start" in docker("exec", name, "etcd", "container-health", status=1).stderr
+
+
 def bitnami_volume():
     with Project("bitnami", "localhost:3004") as project:
         project.write_with(THEIR_BITNAMI)
@@ -231,6 +254,6 @@ if __name__ == "__main__":
     run("chmod", "-R", "a+rX", "tls", "password")
     run_cases([swarm, tls_and_users, settings_file_and_proxies, old_working_directory, first_request, own_file, hung_member,
                bitnami_volume, bitnami_tls_and_password, bitnami_refusals, bitnami_settings_and_data_directory,
-               bitnami_early_volume, bitnami_first_start], only=chosen, at_once=3)
+               bitnami_early_volume, bitnami_first_start, refused_members], only=chosen, at_once=3)
     if not chosen:
         ledger.check_all_ran()
