@@ -5,6 +5,7 @@
 #include "io/standard_files.h"
 #include "io/thread.h"
 #include "tls/context.h"
+#include "tls/providers.h"
 
 #include <stdlib.h>
 
@@ -175,6 +176,7 @@ static enum coracle_status start(struct coracle *self, const struct coracle_opti
     self->request_timeout_ms =
         options.request_timeout_ms ? options.request_timeout_ms : REQUEST_TIMEOUT_MS;
     io_standard_files_ensure();
+    tls_providers_keep_at_exit();
     err e = io_loop_new(&self->loop);
     if (e.code)
         return library_fail(CORACLE_EXHAUSTED, "cannot make an event loop: %s", err_text(e));

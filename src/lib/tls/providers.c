@@ -1,5 +1,6 @@
 #include "tls/providers.h"
 
+#include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
@@ -16,4 +17,11 @@ err tls_providers_check(const char **ret_reason)
                       : "OpenSSL has no provider of SHA-1 and SHA-256; activate the default "
                         "provider in openssl.cnf, or name another file in OPENSSL_CONF";
     return ERR_USAGE;
+}
+
+void tls_providers_keep_at_exit(void)
+{
+#ifdef OPENSSL_INIT_NO_ATEXIT
+    (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL);
+#endif
 }

@@ -143,8 +143,30 @@ static void check_paused_holder(void)
     coracle_lease_close(lease);
 }
 
+static struct coracle_options secure = {.size = sizeof(secure), .request_timeout_ms = PATIENCE_MS};
+
+static void write_over_tls(void)
+{
+    coracle_close(client);
+    OK(coracle_open(&secure, &client));
+    OK(coracle_put(client, coracle_text("/exit"), coracle_text(""), 0, NULL));
+}
+
+/* The thread of an open client may use TLS at any moment of the program's exit. */
+static void check_exit(const char *endpoints, const char *ca_file)
+{
+    secure.endpoints = endpoints;
+    secure.ca_file = ca_file;
+    assert(atexit(write_over_tls) == 0); /* runs after any handler that OpenSSL adds */
+    write_over_tls();
+}
+
 int main(int argc, char **argv)
 {
+    if (argc == 3) {
+        check_exit(argv[1], argv[2]);
+        return 0;
+    }
     assert(argc == 2);
     const struct coracle_options options = {
         .size = sizeof(options), .endpoints = argv[1], .request_timeout_ms = PATIENCE_MS};

@@ -149,6 +149,7 @@ def main():
     tls = {"ETCDCTL_ENDPOINTS": ",".join(map(add_tls_listener, cluster.members)),
            "ETCDCTL_CACERT": f"{cluster.dir}/ca.crt", "ETCDCTL_DIAL_TIMEOUT": "30s", "ETCDCTL_COMMAND_TIMEOUT": "60s"}
     with cluster:
+        run("./library_calls", tls["ETCDCTL_ENDPOINTS"], tls["ETCDCTL_CACERT"])
         enable_auth(member, "secret")
         ENVIRONMENT.update(ETCDCTL_USER="root", ETCDCTL_PASSWORD="secret")
         check_lock(tls)
