@@ -77,7 +77,20 @@ def after_the_loss_of_everything(site):
     wait_for(lambda: "restorable" in site.hosts["etcd1"].try_sh("etcd-backup list /backups/archive")[1], "a host archives")
 
 
+def into_another_archive(site):
+    """The former archive stays the history of the former cluster."""
+    def timelines(archive):
+        return site.hosts["etcd1"].sh("etcd-backup list " + archive).count("restorable")
+
+    site.variables["coracle_backup"]["BACKUP_ARCHIVE"] = "/backups/next"
+    site.kill(RESTORE + " -e coracle_confirm=true", "Turn on backups")
+    put(site, "new")
+    wait_for(lambda: "restorable" in site.hosts["etcd1"].try_sh("etcd-backup list /backups/next")[1], "the new archive")
+    site.play(RESTORE)
+    assert timelines("/backups/archive") == timelines("/backups/next") == 1
+
+
 if __name__ == "__main__":
     main(deployed, backups, refusals, another_inventory_of_the_same_name, over_a_running_cluster,
-         after_the_loss_of_everything, ipv6=True, recent_ansible=True)
+         after_the_loss_of_everything, into_another_archive, ipv6=True, recent_ansible=True)
     check_all_ran()

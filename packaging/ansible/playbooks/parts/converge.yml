@@ -24,6 +24,13 @@
   become: true
   vars_files: [../vars/common.yml]
   tasks:
+    - name: Give the restored cluster its backup settings
+      coracle.etcd.cluster:
+        step: restore_backup_settings
+      when: coracle_run.playbook == 'restore'
+      ignore_unreachable: true
+      ignore_errors: true # noqa: ignore-errors
+
     - name: Write keys, rules and settings, and start stopped members
       coracle.etcd.cluster:
         step: configure

@@ -24,6 +24,7 @@ STEPS: dict[str, Callable[..., Result | None]] = {
     "commit_restore": restoring.commit,
     "stage": restoring.stage,
     "swap": restoring.swap,
+    "restore_backup_settings": restoring.backup_settings,
     "restore_users": restoring.users,
     "upload": hosts.upload,
     "check_package": hosts.check_package,

@@ -101,10 +101,15 @@ def configure(cluster: Cluster, state: str = "") -> Result:
         firewall=None if cluster.playbook == "renew" else settings.firewall(member, peers),
         tls={name: base64.b64encode(content).decode() for name, content in tls.items()},
         verify_at=member.client_url if is_verified else None, timeout=cluster.timeout_s)["due"]
-    if cluster.playbook in ("restore", "replace") and member.host in plan["enrol"] and not member.survey.has_backups:
+    if cluster.playbook in ("restore", "replace") and not member.survey.has_backups:
+        try_backup_settings(cluster)
+    return {"due": due}
+
+
+def try_backup_settings(cluster: Cluster) -> None:
+    if cluster.here.host in cluster.plan["enrol"] and not cluster.by_hand:
         with contextlib.suppress(Failure):  # the member comes first; back_up tries again, and reports
             cluster.call("backups", **backup_arguments(cluster))
-    return {"due": due}
 
 
 def backup_arguments(cluster: Cluster) -> Result:

@@ -215,6 +215,13 @@ def swap(cluster: Cluster) -> None:
     hosts.set_data(cluster, "swapped", cluster.results["coracle_restore"]["label"])
 
 
+def backup_settings(cluster: Cluster) -> None:
+    """The archivers run throughout. If the inventory names another archive, they change to it while no member serves,
+    so that each archive holds one cluster."""
+    if cluster.here.survey.has_backups:
+        hosts.try_backup_settings(cluster)
+
+
 def users(cluster: Cluster) -> None:
     """The backup may lack authentication, or the users of the hosts' backups. So each host in turn tries to set them up
     as soon as a majority serves."""
