@@ -14,6 +14,8 @@ set -eu
 cd "$(dirname "$0")/.."
 kind=${1:-}
 build=build-$kind
+clang=clang-14
+! command -v ccache >/dev/null || clang="ccache $clang" # Meson adds it only to its default compiler
 
 configure() { # options of meson...
     [ -f "$build/build.ninja" ] && return
@@ -38,19 +40,19 @@ asan) configure_checked -fno-sanitize-recover=undefined -Db_sanitize=address,und
 tsan) configure_checked "" -Db_sanitize=thread -Dpauses=true ;;
 bugs) configure -Dbugs=true -Dlto=false ;;
 fuzz)
-    export CC=clang-14
+    export CC="$clang"
     configure_checked "" -Dfuzz=true
     ;;
 coverage)
     # The counters lie in a mapped file (%c), because members end by signals, and all processes of
     # one program share that file (%m).
-    export CC=clang-14
+    export CC="$clang"
     profiles="-fprofile-instr-generate=$(pwd -P)/$build/profiles/%m%c.profraw"
     configure_checked "$profiles -fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation" \
         "-Dc_link_args=$profiles"
     ;;
 clang)
-    export CC=clang-14
+    export CC="$clang"
     configure -Dwerror=true -Doptimization=0 -Ddebug=false
     ;;
 *)

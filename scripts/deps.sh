@@ -40,7 +40,7 @@ case $system in
         openssl nghttp2-client curl git rpm iproute2 procps"
     full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core python3-yaml
         chromium chromium-driver python3-selenium etcd-client etcd-server"
-    lint="libcmocka-dev python3-pip mypy shellcheck jq ansible-core"
+    lint="ccache libcmocka-dev python3-pip mypy shellcheck jq ansible-core"
     ! $known || [ "$system" = "debian 13" ] ||
         lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"
     static="ca-certificates rpm cmake make perl"

@@ -15,4 +15,5 @@ jobs:
     uses: ./.github/workflows/job.yml
     with:
       name: full
-      command: .ci/run
+      command: CCACHE_DIR=$PWD/.deps/ccache CCACHE_MAXSIZE=500M .ci/run
+      keep: .deps/ccache
