@@ -6,8 +6,9 @@ enum {
     PIPELINE_BYTES = 16 << 20, /* raft has no more in flight, and the log syncs half at once */
     SHARE_BYTES_MIN = PIPELINE_BYTES / 3,
     PERIOD_MS = 2000,
-    TARGET_MS = 4000,       /* for all: no client's deadline narrows or widens the others' window */
-    STEP_BYTES = 128 << 10, /* evens out the limits of members */
+    TARGET_MS_MIN = 4000, /* an impatient client must not narrow the window for all */
+    PATIENT_BYTES_MAX = PIPELINE_BYTES / 2, /* nor a patient one widen it until the others fail */
+    STEP_BYTES = 128 << 10,                 /* evens out the limits of members */
     LIMIT_MS = 8000,
 };
 
@@ -40,8 +41,11 @@ void flow_window_measure(struct flow_window *self, const struct flow_write *writ
     }
 
     /* By Little's law, the latency of a busy cluster grows with the bytes in flight. */
-    size_t fitting_bytes = write->flight_bytes * TARGET_MS / latency_ms + STEP_BYTES;
-    if (latency_ms <= MAX(flow_write_time_ms(write) * 4 / 5, TARGET_MS)) {
+    uint64_t target_ms = MAX(flow_write_time_ms(write) * 4 / 5, TARGET_MS_MIN);
+    size_t patient_bytes = MIN(write->flight_bytes * target_ms / latency_ms, PATIENT_BYTES_MAX);
+    size_t fitting_bytes =
+        MAX(write->flight_bytes * TARGET_MS_MIN / latency_ms, patient_bytes) + STEP_BYTES;
+    if (latency_ms <= target_ms) {
         self->limit_bytes = MAX(self->limit_bytes, fitting_bytes);
     } else if (now_ms >= write->due_ms || now_ms < self->limit_until_ms) {
         self->limit_bytes = fitting_bytes;

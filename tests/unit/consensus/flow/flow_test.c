@@ -167,6 +167,21 @@ static void a_bulk_writers_longer_deadline_keeps_no_modest_write_out(void **ctx)
     }
 }
 
+static void patient_writes_of_over_4_s_recover_from_a_stall(void **ctx)
+{
+    struct model m;
+    model_init(&m, 1);
+    m.link_ms = 4500;
+    m.clients[0] = (struct client){.bytes = 100000, .per_s = 15, .timeout_ms = MODEL_TIMEOUT_MS};
+    m.clients[MODEST] = (struct client){.connection = 1, .bytes = 500, .per_s = 2};
+    model_run(&m, 20000);
+    m.synced_ms = m.now_ms + 8000;
+    model_run(&m, 60000);
+    model_forget_outcomes(&m);
+    model_run(&m, 30000);
+    finish_without_failure(&m);
+}
+
 static void very_narrow_links_stay_busy_with_several_overloaded_members(void **ctx)
 {
     struct model m;
@@ -450,6 +465,7 @@ int main(void)
         cmocka_unit_test(a_modest_write_is_not_held_at_several_overloaded_members),
         cmocka_unit_test(narrow_links_stay_busy_under_overload),
         cmocka_unit_test(a_bulk_writers_longer_deadline_keeps_no_modest_write_out),
+        cmocka_unit_test(patient_writes_of_over_4_s_recover_from_a_stall),
         cmocka_unit_test(very_narrow_links_stay_busy_with_several_overloaded_members),
         cmocka_unit_test(writes_that_leave_at_their_last_moment_do_not_keep_the_window_small),
         cmocka_unit_test(an_impatient_client_proves_no_overload),
