@@ -46,10 +46,7 @@ static bool uses_dockers_names(void)
 static void end_patience(void *ctx)
 {
     struct container_health *self = ctx;
-    if (!self->has_started && self->is_refused && self->is_refused(self->ctx) &&
-        !uses_dockers_names())
-        io_loop_timer_after(self->loop, &self->patience, self->patience_ms);
-    else
+    if (!self->was_refused || !self->was_refused(self->ctx) || uses_dockers_names())
         self->has_started = true;
 }
 
@@ -61,10 +58,10 @@ static void begin_patience(void *ctx)
 }
 
 void container_health_init(struct container_health *self, struct io_loop *loop,
-                           uint64_t patience_ms, bool (*is_refused)(void *ctx), void *ctx)
+                           uint64_t patience_ms, bool (*was_refused)(void *ctx), void *ctx)
 {
     *self = (struct container_health){
-        .loop = loop, .patience_ms = patience_ms, .is_refused = is_refused, .ctx = ctx};
+        .loop = loop, .patience_ms = patience_ms, .was_refused = was_refused, .ctx = ctx};
     struct io_listener_config config = {.accepted = answer, .ctx = self};
     /* A failure is no reason not to start: the container may have another member already. */
     if (!getenv("CORACLE_CONTAINER_HEALTH") || find_address(&config.address).code ||

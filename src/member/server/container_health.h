@@ -9,7 +9,7 @@
  * therefore counts as started when it first serves under a leader, or else after
  * patience_ms. It stays so, because Swarm kills a container that fails the check.
  *
- * A member that its peers refuse goes on waiting, so that a rolling update to bad settings stops
+ * A member that a peer has refused goes on waiting, so that a rolling update to bad settings stops
  * at the first member.
  *
  * Thread: the loop's, so that a process that hangs gives no answer. */
@@ -27,13 +27,13 @@ struct container_health {
     struct io_listener *listener; /* NULL: no check can ask */
     struct io_timer first_pass, patience;
     uint64_t patience_ms;
-    bool (*is_refused)(void *ctx); /* by peers that run; NULL: it has no peers */
+    bool (*was_refused)(void *ctx); /* by a peer; NULL: it has no peers */
     void *ctx;
     bool has_started;
 };
 
 void container_health_init(struct container_health *self, struct io_loop *loop,
-                           uint64_t patience_ms, bool (*is_refused)(void *ctx), void *ctx);
+                           uint64_t patience_ms, bool (*was_refused)(void *ctx), void *ctx);
 /* Also accepts a zeroed struct. */
 void container_health_done(struct container_health *self);
 /* A client's request would now succeed. */

@@ -140,10 +140,10 @@ static void tell_supervisor(struct member_run *self, const struct replica_view *
     supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, obstacle, now_ms);
 }
 
-static bool is_refused_by_peers(void *ctx)
+static bool was_refused_by_peer(void *ctx)
 {
     const struct member_run *self = ctx;
-    return member_tls_dial_failure(&self->tls) || (self->life && self->life->bridge.refusal);
+    return self->tls.dial_failed_ms || (self->life && self->life->bridge.refusal);
 }
 
 static void view_changed(void *ctx)
@@ -613,7 +613,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     TRY(io_loop_new(&self->loop));
     TRY(io_workers_new(RESOLVERS, &self->resolvers));
     container_health_init(&self->container_health, self->loop, CONTAINER_HEALTH_MEMBER_PATIENCE_MS,
-                          is_refused_by_peers, self);
+                          was_refused_by_peer, self);
     io_timer_init(&self->stop_timer, stop_timer_fired, self);
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);
