@@ -1,6 +1,6 @@
 #include "server/container_health.h"
 
-#include <arpa/inet.h>
+#include "io/address.h"
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -46,9 +46,8 @@ static bool uses_dockers_names(void)
 bool container_health_withholds_name(const struct url_list *peer_urls)
 {
     for (size_t i = 0; i < peer_urls->count; i++) {
-        const char *host = peer_urls->items[i].host;
-        struct in6_addr address;
-        if (inet_pton(AF_INET, host, &address) != 1 && inet_pton(AF_INET6, host, &address) != 1)
+        struct io_address address;
+        if (io_address_parse(peer_urls->items[i].host, 0, &address).code)
             return uses_dockers_names();
     }
     return false;
