@@ -10,7 +10,7 @@ from harness.cluster import debian_etcd
 from harness.origins import Stopped, shown, write
 from harness.programs import run
 from harness.snapshots import Tools
-from harness.verdict import leave
+from harness.verdict import leave, skip_part
 
 TOOLS = Tools(*sys.argv[1:4])
 SHARE = {"LD_PRELOAD": sys.argv[4]}
@@ -26,12 +26,17 @@ def serves_on(member, binary, revision):
 
 def second_takeover():
     """An export for etcd 3.7 leaves the store in its place, so the next takeover has to move it."""
+    try:
+        etcd = foreign.build("etcd-3.7")
+    except foreign.Unavailable as reason:
+        skip_part("a second takeover from etcd 3.7: %s" % reason)
+        return
     with Stopped(TOOLS.etcd) as cluster, cluster.logs_on_failure():
         member, = cluster.members
         revision = serves_on(member, TOOLS.etcd, 1)
         member.stop()
         run(TOOLS.utl, "export", "--data-dir", member.dir, "--target-version=3.7", environment=SHARE)
-        revision = serves_on(member, foreign.etcd("3.7"), revision)
+        revision = serves_on(member, etcd, revision)
         member.stop()
         serves_on(member, TOOLS.etcd, revision)
 
