@@ -5,7 +5,6 @@
 #include <sys/param.h>
 
 enum {
-    SMALL_BYTES = 2048, /* leases, locks and elections are smaller */
     LARGE_TURN_BYTES = 16 << 10,
     /* Without it, the member whose store is furthest behind would leave all writing to others. */
     TRICKLE_BYTES = 64 << 10,
@@ -22,7 +21,7 @@ void flow_init(struct flow *self)
     *self = (struct flow){.store_room_bytes = SIZE_MAX};
     list_init(&self->arrived);
     list_init(&self->in_flight);
-    flow_turns_init(&self->small, SMALL_BYTES);
+    flow_turns_init(&self->small, FLOW_SMALL_BYTES);
     flow_turns_init(&self->large, LARGE_TURN_BYTES);
 }
 
@@ -35,7 +34,7 @@ void flow_done(struct flow *self)
 
 static bool is_small(const struct flow_write *write)
 {
-    return write->bytes <= SMALL_BYTES;
+    return write->bytes <= FLOW_SMALL_BYTES;
 }
 
 static struct flow_turns *turns_of(struct flow *self, const struct flow_write *write)

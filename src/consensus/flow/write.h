@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+#define FLOW_SMALL_BYTES 2048 /* the writes of leases, locks and elections are smaller */
+
 enum flow_place { FLOW_OUTSIDE, FLOW_ARRIVED, FLOW_HELD, FLOW_IN_FLIGHT };
 
 struct flow_write {

@@ -1,6 +1,7 @@
 #include "server/container_health.h"
 
 #include "io/address.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>

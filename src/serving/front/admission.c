@@ -4,6 +4,7 @@
  * request that waits for its client holds none: a call whose message has not arrived, an idle
  * stream, an answer that the client does not read. So credit always comes back without any client's
  * help, and stalled clients cannot block the calls that wait for it. */
+#include "flow/write.h"
 #include "front/front_internal.h"
 #include "rpc/open_body.h"
 #include "rpc/websocket.h"
@@ -17,8 +18,6 @@
 #define SMALL_SHARE_BYTES   ((size_t)8 << 10)
 /* An HTTP body up to this size is never refused. */
 #define SMALL_BODY_BYTES ((size_t)64 << 10)
-/* A call with a short deadline waits for its connection's pace for at most this part of it. */
-#define PACE_TIME_PARTS 3
 
 /* Tells the other fronts of this front's requests, and returns the bytes of all. */
 static size_t share_requests(struct front *front)
@@ -60,30 +59,27 @@ void admission_report(struct front *front)
     (void)admission_waiting_load(front);
 }
 
-static bool is_overloaded(struct front *front)
-{
-    if (front->to_core.holds)
-        return false;
-    front_guard_enter(front);
-    unsigned troubles = front_view(front)->troubles;
-    front_guard_leave(front);
-    return (troubles & TROUBLE_OVERLOADED) != 0;
-}
-
 static bool keeps_pace(const struct request *request)
 {
-    const struct front_config *config = &request->front->config;
-    if (request->message_bytes <= PACE_SMALL_BYTES ||
+    struct front *front = request->front;
+    const struct front_config *config = &front->config;
+    if (request->message_bytes <= FLOW_SMALL_BYTES ||
         pace_has_room(&request->conn->pace,
                       config->bounds->requests.max_bytes / config->bounds->front_count))
         return true;
-    uint64_t begin_ms = request->begin_ns / 1000000;
-    uint64_t time_ms = MAX(rpc_call_deadline_ms(request->call), begin_ms) - begin_ms;
-    if (time_ms > replica_request_timeout_ms(config->election_timeout_ms))
-        return false; /* it may wait here for longer than at the core */
-    /* In an overload the core's window spares the others, and a write needs all its time there. */
-    return is_overloaded(request->front) ||
-           io_loop_now_ms(config->loop) >= begin_ms + time_ms / PACE_TIME_PARTS;
+    struct pace_wait wait = {
+        .begin_ms = request->begin_ns / 1000000,
+        .deadline_ms = rpc_call_deadline_ms(request->call),
+        .timeout_ms = replica_request_timeout_ms(config->election_timeout_ms),
+    };
+    if (!front->to_core.holds) {
+        front_guard_enter(front);
+        const struct replica_view *view = front_view(front);
+        wait.sync_ms = view->log_sync_ms;
+        wait.is_overloaded = view->troubles & TROUBLE_OVERLOADED;
+        front_guard_leave(front);
+    }
+    return pace_wait_is_over(&wait, io_loop_now_ms(config->loop));
 }
 
 /* The call that has waited longest, if it lacks only credit. Else NULL. */
@@ -237,14 +233,15 @@ static size_t share_resting(struct front *front)
                                                      self->resting_bytes);
 }
 
+/* A write counts with its message and its entry, even if it has not waited and keeps no message. */
 static void count_pace(struct request *self)
 {
     struct pace *pace = &self->conn->pace;
     const struct io_loop *loop = self->front->config.loop;
     if (self->loan.bytes)
         pace_give_back(pace, &self->loan, io_loop_now_ms(loop));
-    if (self->entry_bytes > PACE_SMALL_BYTES)
-        self->loan = pace_take(pace, self->bytes + self->entry_bytes, io_loop_now_ms(loop));
+    if (self->entry_bytes > FLOW_SMALL_BYTES)
+        self->loan = pace_take(pace, REQUEST_BYTES + 2 * self->entry_bytes, io_loop_now_ms(loop));
 }
 
 /* Not against its connection's limit: that would leave the cancellations behind it unread. */

@@ -119,6 +119,20 @@ static void end_reservation(struct request *request)
     large_messages_release(&request->large);
 }
 
+/* Large messages that are uploaded together are complete in any order. They wait in the order of
+ * their calls, or an overtaken one could miss its deadline. */
+static void join_waiting(struct request *request)
+{
+    const unsigned passed_max = 32; /* a long queue must cost no more */
+    struct list *waiting = &request->front->admission.waiting, *before = waiting->prev;
+    for (unsigned passed = 0; before != waiting && passed < passed_max; passed++) {
+        if (LIST_ENTRY(before, struct request, node)->begin_ns <= request->begin_ns)
+            break;
+        before = before->prev;
+    }
+    list_push_front(before, &request->node);
+}
+
 /* Keeps the message until there is credit for it. */
 static void wait_for_credit(struct request *request)
 {
@@ -133,7 +147,7 @@ static void wait_for_credit(struct request *request)
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);
     end_reservation(request);
-    list_push(&front->admission.waiting, &request->node);
+    join_waiting(request);
     rpc_call_pause(request->call);
 }
 

@@ -10,6 +10,8 @@ enum {
     /* A follower gets batches on narrow links too: the commit index queues behind the entries. */
     LATENCY_MS_MAX = 2500,
     ROOM_BYTES_MIN = 2 << 20,
+    SYNCS_LEFT_MIN = 16, /* a burst of two windows takes six, and a sync under way seems short */
+    TIME_PARTS = 3,      /* a short deadline allows a wait of one such part */
 };
 
 struct pace_loan pace_take(struct pace *self, size_t bytes, uint64_t now_ms)
@@ -38,4 +40,16 @@ bool pace_has_room(const struct pace *self, size_t equal_part_bytes)
 {
     return self->taken_bytes < MAX(equal_part_bytes, ROOM_BYTES_MIN) ||
            self->taken_bytes < self->room_bytes;
+}
+
+bool pace_wait_is_over(const struct pace_wait *self, uint64_t now_ms)
+{
+    /* Slow syncs leave a loan too few round trips to grow in. */
+    if (self->deadline_ms < now_ms + MIN(SYNCS_LEFT_MIN * self->sync_ms, self->timeout_ms))
+        return true;
+    uint64_t time_ms = MAX(self->deadline_ms, self->begin_ms) - self->begin_ms;
+    if (time_ms > self->timeout_ms)
+        return false; /* it may wait here for longer than at the core */
+    /* In an overload the core's window spares the others, and a write needs all its time there. */
+    return self->is_overloaded || now_ms >= self->begin_ms + time_ms / TIME_PARTS;
 }

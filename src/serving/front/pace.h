@@ -9,8 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PACE_SMALL_BYTES 2048 /* such writes neither count nor wait: leases, locks, elections */
-
 struct pace {
     size_t taken_bytes, room_bytes;
     uint64_t batch_ms; /* when the newest batch of answers began */
@@ -28,3 +26,14 @@ struct pace_loan pace_take(struct pace *self, size_t bytes, uint64_t now_ms);
 /* The write has been answered, or has failed. Empties the loan. */
 void pace_give_back(struct pace *self, struct pace_loan *loan, uint64_t now_ms);
 bool pace_has_room(const struct pace *self, size_t equal_part_bytes);
+
+/* A write for which its connection has no room. */
+struct pace_wait {
+    uint64_t begin_ms, deadline_ms; /* of its call */
+    uint64_t timeout_ms;            /* the longest that it may take at the core */
+    uint64_t sync_ms;               /* of this member's log */
+    bool is_overloaded;             /* the core refuses writes */
+};
+
+/* Whether it must go on all the same, so as to meet its deadline. */
+bool pace_wait_is_over(const struct pace_wait *self, uint64_t now_ms);

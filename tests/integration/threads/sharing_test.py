@@ -140,6 +140,43 @@ def one_connection_gets_more_than_its_threads_part():
         assert all(put.result() for put in puts)
 
 
+def a_burst_at_a_slow_disk_goes_on_before_its_deadline():
+    """The deadline is longer than the request timeout, which is 35 s here. A thread's part has room for four writes."""
+    cluster, member = lone("--election-timeout=15000")
+    fault = Fault(member, DISK_FAULT, "member/wal")
+    with cluster, Client(member) as client:
+        before = client.put(b"k").header.revision
+        fault.set(stall=SYNC)
+        try:
+            puts = [client.kv.Put.future(LARGE_PUT, timeout=37) for _ in range(10)]
+            wait_for(lambda: member.metric("etcd_server_proposals_pending") == len(puts), "all writes are proposed")
+        finally:
+            fault.clear()
+        assert max(put.result().header.revision for put in puts) == before + len(puts)
+
+
+def an_overtaken_upload_keeps_its_turn():
+    cluster, member = lone(memory_mib=256, threads=1)
+    fault = Fault(member, DISK_FAULT, "member/wal")
+    with cluster, client_at_each_thread(member) as clients:
+        clients[0].put(b"k")
+        older, newer = (StalledPut(member, value_bytes=size) for size in (100000, 100001))
+        fault.set(stall=SYNC)
+        try:
+            puts = []
+            for client in clients[:16]:
+                puts.append(client.kv.Put.future(LARGE_PUT, timeout=PATIENCE_S))
+                wait_for(lambda: member.metric(PUTS_READ) > len(puts), "the write has been read")
+            for count, upload in enumerate([newer, older], len(puts) + 1):
+                upload.socket.sendall(http2.frame(http2.DATA, http2.END_STREAM, 1, bytes(1)))
+                wait_for(lambda: member.metric(PUTS_READ) > count, "the upload is complete")
+        finally:
+            fault.clear()
+        assert all(put.result() for put in puts)
+        last, = wait_for(lambda: [kv for kv in clients[0].get(b"stalled").kvs if kv.version == 2], "both are written")
+        assert len(last.value) == 100001
+
+
 def sorts_take_turns():
     """Each needs more than a third of the memory for sorting, which is 512 KiB here."""
     cluster, member = lone("--max-txn-ops=10000", memory_mib=8)
@@ -168,4 +205,5 @@ if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 leave(run_cases([a_stalled_upload_holds_up_nobody, a_stalled_upload_makes_way_for_other_threads, large_writes_wait_before_the_core,
                  one_connection_gets_more_than_its_threads_part, sorts_take_turns, an_idle_member_gives_its_spares_back,
-                 stalled_streams_hold_up_nobody], only=ONLY))
+                 stalled_streams_hold_up_nobody, a_burst_at_a_slow_disk_goes_on_before_its_deadline,
+                 an_overtaken_upload_keeps_its_turn], only=ONLY))
