@@ -9,6 +9,7 @@ enum {
     HICCUP_MEMORY_MS = 3600 * 1000,
     STAYS_SLOW_MS = 5000,
     STAYS_SLOW_APPENDS = 10, /* two unlucky writes of an idle member prove nothing */
+    SMALL_SYNC_BYTES = 256 << 10,
 };
 
 /* Of the sync under way. An append may wait for two: that one, and its own. */
@@ -21,8 +22,8 @@ static uint64_t measure_ms(struct log_pace *self, uint64_t oldest_ms, uint64_t n
     return silent_ms;
 }
 
-void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t election_ms,
-                       uint64_t now_ms)
+void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t waiting_bytes,
+                       uint64_t election_ms, uint64_t now_ms)
 {
     self->sync_ms = self->sync_ms * 3 / 4;
     uint64_t took_ms = measure_ms(self, oldest_ms, now_ms);
@@ -32,11 +33,18 @@ void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t elect
     else if (took_ms > election_ms / 2)
         self->patient_until_ms = MAX(self->patient_until_ms, now_ms + patience_ms);
     self->answered_ms = now_ms;
+    if (waiting_bytes <= SMALL_SYNC_BYTES) {
+        self->least_sync_ms = MAX(self->least_sync_ms, MIN(self->small_sync_ms, took_ms));
+        self->small_sync_ms = MAX(self->small_sync_ms, took_ms);
+    }
 }
 
 void log_pace_synced(struct log_pace *self, uint64_t issued_ms, uint64_t now_ms)
 {
-    if (now_ms <= issued_ms + LOG_PACE_SLOW_MS)
+    uint64_t latency_ms = MAX(now_ms, issued_ms) - issued_ms;
+    self->least_sync_ms = MIN(self->least_sync_ms, latency_ms);
+    self->small_sync_ms = MIN(self->small_sync_ms, latency_ms);
+    if (latency_ms <= LOG_PACE_SLOW_MS)
         self->slow_count = 0;
     else if (self->slow_count++ == 0)
         self->slow_since_ms = now_ms;

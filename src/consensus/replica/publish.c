@@ -88,7 +88,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .disk_stalled = !disk_full && (self->judge.log.is_stalled || self->disk.store_stalled),
         .store_stalled = self->disk.store_stalled,
         .log_stalled = self->judge.log.is_stalled,
-        .log_sync_ms = self->judge.log.sync_ms / SYNC_STEP_MS * SYNC_STEP_MS,
+        .log_sync_ms = self->judge.log.least_sync_ms / SYNC_STEP_MS * SYNC_STEP_MS,
         .disk_full = disk_full,
         .troubles = troubles_own(self),
         .files = self->renewal.files,

@@ -298,7 +298,8 @@ void replica_log_done(struct replica *self, uint64_t batch, uint64_t now_ms)
 {
     self->now_ms = now_ms;
     CHECK(batch < self->appends.next_batch);
-    log_pace_answered(&self->judge.log, disk_oldest_append_ms(self), election_ms(self), now_ms);
+    log_pace_answered(&self->judge.log, disk_oldest_append_ms(self), self->appends.bytes,
+                      election_ms(self), now_ms);
     appends_done(self, batch);
 }
 

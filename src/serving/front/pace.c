@@ -7,10 +7,11 @@
 enum {
     BATCH_MS = 250,
     BATCHES = 3, /* a slow disk syncs one batch while a second waits; the third lets them grow */
-    /* A follower gets batches on narrow links too: the commit index queues behind the entries. */
-    LATENCY_MS_MAX = 2500,
+    /* A follower gets batches on narrow links too: the commit index queues behind the entries.
+     * So does a disk of little throughput, where longer syncs would count as stalls. */
+    LATENCY_MS_MAX = 1500,
     ROOM_BYTES_MIN = 2 << 20,
-    SYNCS_LEFT_MIN = 16, /* a burst of two windows takes six, and a sync under way seems short */
+    SYNCS_LEFT_MIN = 16, /* twice what a burst of two windows takes */
     TIME_PARTS = 3,      /* a short deadline allows a wait of one such part */
 };
 

@@ -1,5 +1,5 @@
 /* How much credit one connection's large writes may borrow beyond its front's equal part: three
- * times what the cluster has lately answered at once, if it answers that much in 2.5 s. More would
+ * times what the cluster has lately answered at once, if it answers that much in 1.5 s. More would
  * only queue on narrow peer links, ahead of all other clients' writes.
  * docs/internals/connections.md argues the rule.
  * Thread: the front's.  Owns: nothing.  A zeroed pace is that of a new connection. */
@@ -31,7 +31,7 @@ bool pace_has_room(const struct pace *self, size_t equal_part_bytes);
 struct pace_wait {
     uint64_t begin_ms, deadline_ms; /* of its call */
     uint64_t timeout_ms;            /* the longest that it may take at the core */
-    uint64_t sync_ms;               /* of this member's log */
+    uint64_t sync_ms;               /* the least that this member's log takes */
     bool is_overloaded;             /* the core refuses writes */
 };
 

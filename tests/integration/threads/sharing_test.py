@@ -11,7 +11,7 @@ from harness import http2
 from harness.client import Client, rpc
 from harness.cluster import Cluster
 from harness.control_groups import can_make_up_a_host, made_up_host
-from harness.faults import SYNC, Fault
+from harness.faults import IS_SLOW, SYNC, Fault
 from harness.raw import PUT, field
 from harness.verdict import leave, run_cases, skip
 from harness.waiting import PATIENCE_S, wait_for
@@ -145,6 +145,9 @@ def a_burst_at_a_slow_disk_goes_on_before_its_deadline():
     cluster, member = lone("--election-timeout=15000")
     fault = Fault(member, DISK_FAULT, "member/wal")
     with cluster, Client(member) as client:
+        client.put(b"k")
+        fault.strike("fdatasync", IS_SLOW, 2200, count=100)
+        client.put(b"k")
         before = client.put(b"k").header.revision
         fault.set(stall=SYNC)
         try:

@@ -47,13 +47,13 @@ static void a_followers_batches_do_not_fill_narrow_links(void **ctx)
     struct writer writer = {0};
     for (size_t i = 0, open = 0; i < 20; i++) {
         open = answer(&writer, open, open * ms_per_mib);
-        assert_in_range(open * ms_per_mib, 1, 3000);
+        assert_in_range(open * ms_per_mib, 1, 2000);
     }
 }
 
 static void slow_syncs_soon_get_a_full_window(void **ctx)
 {
-    for (uint64_t sync_ms = 100; sync_ms <= 800; sync_ms *= 2) {
+    for (uint64_t sync_ms = 100; sync_ms <= 400; sync_ms *= 2) {
         struct writer writer = {.part_bytes = PART};
         size_t syncing = 1, open = answer(&writer, 0, 0);
         for (unsigned i = 0; i < 4; i++) {
@@ -75,6 +75,19 @@ static void the_loan_ends_when_the_links_become_narrow(void **ctx)
     assert_int_equal(open, 8);
 }
 
+static void slower_syncs_end_the_wait_before_the_deadline(void **ctx)
+{
+    struct pace_wait wait = {.deadline_ms = 10000, .timeout_ms = 7000};
+    assert_false(pace_wait_is_over(&wait, 9999));
+    wait.sync_ms = 800;
+    assert_false(pace_wait_is_over(&wait, 3000));
+    assert_true(pace_wait_is_over(&wait, 3001));
+    wait.deadline_ms = 5000;
+    assert_true(pace_wait_is_over(&wait, 0));
+    wait.deadline_ms = UINT64_MAX;
+    assert_false(pace_wait_is_over(&wait, 60000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -83,6 +96,7 @@ int main(void)
         cmocka_unit_test(a_followers_batches_do_not_fill_narrow_links),
         cmocka_unit_test(slow_syncs_soon_get_a_full_window),
         cmocka_unit_test(the_loan_ends_when_the_links_become_narrow),
+        cmocka_unit_test(slower_syncs_end_the_wait_before_the_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
