@@ -8,7 +8,7 @@ mirror=/srv/debian # by that word scripts/packages/source-common.sh knows it
 offered="$("$root/scripts/deps.sh" --list 12) ca-certificates rpm busybox curl etcd-server etcd-client apt-utils gnupg prometheus
     prometheus-node-exporter buildah python3-yaml python3-cryptography cmake make perl"
 next_sources="openssl wslay"
-unpacked="node-llhttp busybox-static"
+unpacked="node-llhttp busybox-static bash-static"
 
 inside() {
     chroot "$debian" sh -ec "mkdir -p $mirror/partial; cd $mirror; $1" >&2
