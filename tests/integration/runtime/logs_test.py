@@ -53,8 +53,8 @@ def json_form(binary):
         assert re.fullmatch(r"[\d.]+(ns|µs|ms|s)", slow["time spent"]), slow
         assert slow["remote"].startswith("127.0.0.1:"), slow
         apply = wait_for(lambda: find(second, "apply request took too long"), "slow applying")[0]
-        assert list(apply)[4:] == ["took", "expected-duration", "prefix", "request"], apply
-        assert apply["expected-duration"] == "1ms", apply
+        assert list(apply)[4:] == ["took", "expected-duration", "prefix", "request", "problem"], apply
+        assert (apply["expected-duration"], apply["problem"]) == ("1ms", "slow-request"), apply
         member.stop()
         # member.log_path holds stdout and stderr together; both outputs got all lines.
         for path in member.log_path, second:
