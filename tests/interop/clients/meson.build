@@ -6,9 +6,9 @@ process_tests += [
   ['clients-sick-member', 'ordinary', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault,
     'hung-log-leader,restarts', '--rate', '200']],
   ['clients-sick-member-of-5', 'release', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
-    disk_fault, 'all', '--members', '5']],
+    disk_fault, 'all', '--members', '5'], {'alone': true}],
   ['clients-sick-member-of-7', 'release', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
-    disk_fault, 'hung-log-leader,full-log-follower,killed-leader,restarts', '--members', '7']],
+    disk_fault, 'hung-log-leader,full-log-follower,killed-leader,restarts', '--members', '7'], {'alone': true}],
   # At this rate, sanitized members that share the processors fall behind until calls time out.
   ['clients-sick-member-long', 'release', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe,
     disk_fault, 'all', '--calls', '100000', '--rate', '1000'], long_run + {'alone': true, 'fronts': 3}],
