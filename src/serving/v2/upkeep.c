@@ -148,6 +148,8 @@ static err look_at(struct v2_upkeep *self, const struct mvcc_view *view, struct 
     struct v2_node node;
     if (state->main > self->led_from)
         return OK; /* its lease is right */
+    if (state->has_meta && !state->lease)
+        return OK; /* it never expires, so its value may stay on the disk */
     TRY(mvcc_range_read(&self->range, view, state->seq, &record));
     TRY(v2_node_of_kv(record.blob, 0, &node));
     if (!node.lease || node.expiration_ns <= 0 || node.expiration_ns > now_ns)

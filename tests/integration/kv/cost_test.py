@@ -204,10 +204,9 @@ def compaction(store):
 CALLS = [keys_only, count_only, sorted_keys, old_keys, old_single, old_list, old_stream, sorted_values, gateway_list,
          compare, compare_to_write, hash_kv, old_events, gateway_events, ignore_value, watched_deletion, compaction]
 V2_CALLS = [v2_list, v2_single, v2_overwrite]
-# How often a call may read all values, if not once. One pass measures a large answer, and another sends it. The
-# leader reads v2 nodes by itself, too.
+# How often a call may read all values, if not once. One pass measures a large answer, and another sends it.
 READS = {keys_only: 0, count_only: 0, old_keys: 2, old_list: 2, sorted_values: 3, gateway_list: 2, hash_kv: 2,
-         old_events: 2, ignore_value: 3, watched_deletion: 4, compaction: 2} | dict.fromkeys(V2_CALLS, 2)
+         old_events: 2, ignore_value: 3, watched_deletion: 4, compaction: 2, v2_list: 2}
 # Each of two watchers reads ahead, and does so again if the kernel has dropped the pages (watch/watch_cold.c).
 READS_BEYOND_CAP = READS | {watched_deletion: 8}
 WRITES = {ignore_value: 1, v2_overwrite: 1}
@@ -263,7 +262,7 @@ def end_although_evicted(etcd, calls, library):
 
 
 def main(etcd, *words):
-    known = CALLS + V2_CALLS if words else CALLS  # a leader's own reads keep a few v2 nodes warm
+    known = CALLS + V2_CALLS if words else CALLS
     calls = [call for call in known if call.__name__ in words] or known
     if "--evicted" in words:
         end_although_evicted(etcd, calls, words[1])
