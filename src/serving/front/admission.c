@@ -233,7 +233,6 @@ static size_t share_resting(struct front *front)
                                                      self->resting_bytes);
 }
 
-/* A write counts with its message and its entry, even if it has not waited and keeps no message. */
 static void count_pace(struct request *self)
 {
     struct pace *pace = &self->conn->pace;
@@ -241,7 +240,7 @@ static void count_pace(struct request *self)
     if (self->loan.bytes)
         pace_give_back(pace, &self->loan, io_loop_now_ms(loop));
     if (self->entry_bytes > FLOW_SMALL_BYTES)
-        self->loan = pace_take(pace, REQUEST_BYTES + 2 * self->entry_bytes, io_loop_now_ms(loop));
+        self->loan = pace_take(pace, self->bytes + self->entry_bytes, io_loop_now_ms(loop));
 }
 
 /* Not against its connection's limit: that would leave the cancellations behind it unread. */

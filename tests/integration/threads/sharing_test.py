@@ -141,7 +141,7 @@ def one_connection_gets_more_than_its_threads_part():
 
 
 def a_burst_at_a_slow_disk_goes_on_before_its_deadline():
-    """The deadline is longer than the request timeout, which is 35 s here. A thread's part has room for four writes."""
+    """The deadline is longer than the request timeout, which is 35 s here. A thread's part has room for 7 writes."""
     cluster, member = lone("--election-timeout=15000")
     fault = Fault(member, DISK_FAULT, "member/wal")
     with cluster, Client(member) as client:
