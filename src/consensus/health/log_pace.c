@@ -10,6 +10,7 @@ enum {
     STAYS_SLOW_MS = 5000,
     STAYS_SLOW_APPENDS = 10, /* two unlucky writes of an idle member prove nothing */
     SMALL_SYNC_BYTES = 256 << 10,
+    SAMPLE_MS = 10000, /* a stall of some seconds must not give both samples */
 };
 
 /* Of the sync under way. An append may wait for two: that one, and its own. */
@@ -33,7 +34,8 @@ void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t waiti
     else if (took_ms > election_ms / 2)
         self->patient_until_ms = MAX(self->patient_until_ms, now_ms + patience_ms);
     self->answered_ms = now_ms;
-    if (waiting_bytes <= SMALL_SYNC_BYTES) {
+    if (waiting_bytes <= SMALL_SYNC_BYTES && now_ms >= self->next_sample_ms) {
+        self->next_sample_ms = now_ms + SAMPLE_MS;
         self->least_sync_ms = MAX(self->least_sync_ms, MIN(self->small_sync_ms, took_ms));
         self->small_sync_ms = MAX(self->small_sync_ms, took_ms);
     }

@@ -12,10 +12,12 @@
 /* Begins as zeros. */
 struct log_pace {
     uint64_t sync_ms; /* the longest of the last few syncs, the one under way included */
-    /* What a sync takes however little it writes. Two small syncs raise it, and any append lowers
-     * it. So it follows neither a hiccup nor the batches on a disk of little throughput. */
+    /* What a sync takes however little it writes. Two small syncs 10 s apart raise it, and any
+     * append lowers it. So it follows neither a stall nor the batches on a disk of little
+     * throughput. */
     uint64_t least_sync_ms;
     uint64_t small_sync_ms; /* the same, but one small sync raises it */
+    uint64_t next_sample_ms;
     uint64_t answered_ms;
     uint64_t patient_until_ms;          /* it has been slow, so a sync may take longer until then */
     uint64_t slow_count, slow_since_ms; /* of the slow appends since the last fast one */

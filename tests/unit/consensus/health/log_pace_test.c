@@ -22,28 +22,30 @@ static uint64_t least_after(struct log_pace *pace, uint64_t first_bytes, uint64_
 static void the_least_sync_follows_a_slow_disk_and_its_recovery(void **ctx)
 {
     struct log_pace pace = {0};
-    least_after(&pace, SMALL, 900);
+    for (unsigned i = 0; i < 12; i++)
+        least_after(&pace, SMALL, 900);
     assert_int_equal(least_after(&pace, SMALL, 800), 800);
     assert_int_equal(least_after(&pace, LARGE, 1000), 800);
     assert_int_equal(least_after(&pace, LARGE, 20), 20);
 }
 
-static void hiccups_and_large_batches_do_not_raise_the_least_sync(void **ctx)
+static void stalls_and_large_batches_do_not_raise_the_least_sync(void **ctx)
 {
     struct log_pace pace = {0};
-    for (unsigned i = 0; i < 3; i++) {
+    for (unsigned stall = 0; stall < 10; stall++) {
         least_after(&pace, SMALL, 2);
-        assert_int_equal(least_after(&pace, SMALL, 900), 2);
+        for (unsigned i = 0; i < 4; i++)
+            assert_in_range(least_after(&pace, SMALL, 2000), 0, 2);
     }
-    for (unsigned i = 0; i < 3; i++)
-        assert_int_equal(least_after(&pace, LARGE, 900), 2);
+    for (unsigned i = 0; i < 30; i++)
+        assert_in_range(least_after(&pace, LARGE, 900), 0, 2);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_least_sync_follows_a_slow_disk_and_its_recovery),
-        cmocka_unit_test(hiccups_and_large_batches_do_not_raise_the_least_sync),
+        cmocka_unit_test(stalls_and_large_batches_do_not_raise_the_least_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
