@@ -67,19 +67,13 @@ static bool keeps_pace(const struct request *request)
         pace_has_room(&request->conn->pace,
                       config->bounds->requests.max_bytes / config->bounds->front_count))
         return true;
-    struct pace_wait wait = {
-        .begin_ms = request->begin_ns / 1000000,
-        .deadline_ms = rpc_call_deadline_ms(request->call),
-        .timeout_ms = replica_request_timeout_ms(config->election_timeout_ms),
-    };
-    if (!front->to_core.holds) {
-        front_guard_enter(front);
-        const struct replica_view *view = front_view(front);
-        wait.sync_ms = view->log_sync_ms;
-        wait.is_overloaded = view->troubles & TROUBLE_OVERLOADED;
-        front_guard_leave(front);
-    }
-    return pace_wait_is_over(&wait, io_loop_now_ms(config->loop));
+    if (front->to_core.holds)
+        return false;
+    front_guard_enter(front);
+    uint64_t notice_ms = pace_notice_ms(front_view(front)->log_sync_ms,
+                                        replica_request_timeout_ms(config->election_timeout_ms));
+    front_guard_leave(front);
+    return rpc_call_deadline_ms(request->call) < io_loop_now_ms(config->loop) + notice_ms;
 }
 
 /* The call that has waited longest, if it lacks only credit. Else NULL. */

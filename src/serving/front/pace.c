@@ -12,7 +12,6 @@ enum {
     LATENCY_MS_MAX = 1500,
     ROOM_BYTES_MIN = 2 << 20,
     SYNCS_LEFT_MIN = 16, /* twice what a burst of two windows takes */
-    TIME_PARTS = 3,      /* a short deadline allows a wait of one such part */
 };
 
 struct pace_loan pace_take(struct pace *self, size_t bytes, uint64_t now_ms)
@@ -32,8 +31,9 @@ void pace_give_back(struct pace *self, struct pace_loan *loan, uint64_t now_ms)
     }
     self->batch_bytes += loan->bytes;
     size_t batch_bytes = MAX(self->batch_bytes, self->last_batch_bytes);
-    uint64_t latency_ms = MAX(now_ms, loan->taken_ms + 1) - loan->taken_ms;
-    self->room_bytes = MIN(BATCHES * batch_bytes, loan->all_bytes * LATENCY_MS_MAX / latency_ms);
+    self->latency_ms = MAX(now_ms, loan->taken_ms + 1) - loan->taken_ms;
+    self->room_bytes =
+        MIN(BATCHES * batch_bytes, loan->all_bytes * LATENCY_MS_MAX / self->latency_ms);
     loan->bytes = 0;
 }
 
@@ -43,14 +43,8 @@ bool pace_has_room(const struct pace *self, size_t equal_part_bytes)
            self->taken_bytes < self->room_bytes;
 }
 
-bool pace_wait_is_over(const struct pace_wait *self, uint64_t now_ms)
+/* Slow syncs leave a loan too few round trips to grow in. */
+uint64_t pace_notice_ms(uint64_t sync_ms, uint64_t timeout_ms)
 {
-    /* Slow syncs leave a loan too few round trips to grow in. */
-    if (self->deadline_ms < now_ms + MIN(SYNCS_LEFT_MIN * self->sync_ms, self->timeout_ms))
-        return true;
-    uint64_t time_ms = MAX(self->deadline_ms, self->begin_ms) - self->begin_ms;
-    if (time_ms > self->timeout_ms)
-        return false; /* it may wait here for longer than at the core */
-    /* In an overload the core's window spares the others, and a write needs all its time there. */
-    return self->is_overloaded || now_ms >= self->begin_ms + time_ms / TIME_PARTS;
+    return MIN(SYNCS_LEFT_MIN * sync_ms, timeout_ms);
 }

@@ -13,6 +13,7 @@ struct pace {
     size_t taken_bytes, room_bytes;
     uint64_t batch_ms; /* when the newest batch of answers began */
     size_t batch_bytes, last_batch_bytes;
+    uint64_t latency_ms; /* of the write that was answered last */
 };
 
 /* One write's part. */
@@ -27,13 +28,6 @@ struct pace_loan pace_take(struct pace *self, size_t bytes, uint64_t now_ms);
 void pace_give_back(struct pace *self, struct pace_loan *loan, uint64_t now_ms);
 bool pace_has_room(const struct pace *self, size_t equal_part_bytes);
 
-/* A write for which its connection has no room. */
-struct pace_wait {
-    uint64_t begin_ms, deadline_ms; /* of its call */
-    uint64_t timeout_ms;            /* the longest that it may take at the core */
-    uint64_t sync_ms;               /* the least that this member's log takes */
-    bool is_overloaded;             /* the core refuses writes */
-};
-
-/* Whether it must go on all the same, so as to meet its deadline. */
-bool pace_wait_is_over(const struct pace_wait *self, uint64_t now_ms);
+/* So long before its deadline, a write goes on even if its connection has no room. sync_ms is the
+ * least that this member's log takes, and timeout_ms the longest wait at the core. */
+uint64_t pace_notice_ms(uint64_t sync_ms, uint64_t timeout_ms);

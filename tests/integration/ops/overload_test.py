@@ -2,7 +2,8 @@
 """A member on a narrow link refuses what it cannot take, says so, and recovers.
 
 With the argument "modest": from 30 s on, no write of a modest client fails.
-With "bulk", for many client threads: a patient bulk writer fails neither a modest write nor its own.
+With "bulk", for many client threads: a patient bulk writer fails neither a modest write nor its own. An impatient one
+does not fill the link either, and the writes that can still meet their deadline go first.
 """
 import contextlib
 import socket
@@ -22,6 +23,7 @@ GAUGE, REFUSED = "coracle_overloaded", "coracle_overload_refused_writes_total"
 PUTS_READ = 'grpc_server_msg_received_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
 BEGAN, ENDED = "this member is overloaded", "this member is no longer overloaded"
 LINK_BYTES_PER_S, VALUE_BYTES = 2000000, 100000
+WINDOW_PUTS = 32  # of put_large
 
 
 def in_background(work, *args):
@@ -55,11 +57,11 @@ def narrow_the_link_to(member):
     in_background(accept)
 
 
-def offer_too_much(client, puts, done):
+def offer_too_much(clients, puts, done):
     begin = time.monotonic()
     while not done.wait(begin + len(puts) * VALUE_BYTES / LINK_BYTES_PER_S / 3 - time.monotonic()):
         request = rpc.PutRequest(key=b"%d" % len(puts), value=bytes(VALUE_BYTES))
-        puts.append(client.kv.Put.future(request, timeout=5))
+        puts.append(clients[len(puts) % len(clients)].kv.Put.future(request, timeout=5))
 
 
 def check_modest_writes(client, from_s):
@@ -78,20 +80,57 @@ def narrow_cluster(*flags):
     return cluster
 
 
-def check_bulk_writer():
-    """The link takes 12 s for all writes and 4 s for a thread's share. A write times out after 11 s here."""
+def put_large(member, client, count, timeout=None, key=b"large"):
+    """Returns once the member has read all of them."""
+    read = member.metric(PUTS_READ)
+    request = rpc.PutRequest(key=key, value=bytes(500000))
+    puts = [client.kv.Put.future(request, timeout=timeout) for _ in range(count)]
+    wait_for(lambda: member.metric(PUTS_READ) >= read + count, "all writes have been read")
+    return puts
+
+
+def check_patient_writer(member, bulk, modest):
+    before = modest.put(b"k").header.revision
+    puts = put_large(member, bulk, 48)
+    assert modest.put(b"k").header.revision - before < WINDOW_PUTS
+    assert all(put.result() for put in puts)
+
+
+def check_impatient_writer(member, bulk, modest):
+    puts = put_large(member, bulk, 48, timeout=10)
+    puts[15].exception()  # after 4 s
+    before = modest.get(b"k", serializable=True).header.revision
+    assert modest.put(b"k").header.revision - before < WINDOW_PUTS * 3 / 4
+    wait_for(lambda: all(put.done() for put in puts), "the writes have ended")
+    modest.put(b"k")
+
+
+def check_late_write(member, bulk):
+    """Its turn comes after 4 s, and it would then take 2 s."""
+    puts = put_large(member, bulk, 24)
+    late, = put_large(member, bulk, 1, timeout=5.5, key=b"late")
+    patient, = put_large(member, bulk, 1)
+    revision = patient.result().header.revision
+    assert all(put.result() for put in puts) and late.exception()
+    assert not bulk.get(b"late", revision=revision).kvs
+
+
+def check_bulk_writers():
+    """The link takes four large writes a second, and 2 to 4 s for a thread's share.
+    A write times out after 11 s here."""
     cluster = narrow_cluster("--election-timeout=3000")
     with cluster, Client(member := wait_leader(cluster.members)) as bulk, Client(member) as modest:
-        before = modest.put(b"k").header.revision
-        puts = [bulk.kv.Put.future(rpc.PutRequest(key=b"large", value=bytes(500000))) for _ in range(48)]
-        wait_for(lambda: member.metric(PUTS_READ) > len(puts), "all writes have been read")
-        assert modest.put(b"k").header.revision - before < 32  # a full window
-        assert all(put.result() for put in puts)
+        modest.put(b"k")
+        check_patient_writer(member, bulk, modest)
+        check_impatient_writer(member, bulk, modest)
+        check_late_write(member, bulk)
 
 
 def check_overload():
+    """The load comes on many connections, because the pacing keeps that of one from filling the window."""
     cluster = narrow_cluster()
-    with cluster, Client(member := wait_leader(cluster.members)) as greedy, Client(member) as modest:
+    with cluster, Client(member := wait_leader(cluster.members)) as modest, contextlib.ExitStack() as stack:
+        greedy = [stack.enter_context(Client(member)) for _ in range(16)]
         assert member.metric(GAUGE) == 0 and not member.log_lines(BEGAN)
         puts, done = [], threading.Event()
         begin = time.monotonic()
@@ -107,10 +146,10 @@ def check_overload():
         refused = [i for i, put in enumerate(puts) if put.exception() and "too many requests" in put.details()]
         wait_for(lambda: member.metric(GAUGE) == 0, "the overload ends")
         member.wait_for_log(ENDED, count=len(member.log_lines(BEGAN)))
-        greedy.put(b"k", bytes(VALUE_BYTES))
+        greedy[0].put(b"k", bytes(VALUE_BYTES))
         assert 0 < len(refused) <= member.metric(REFUSED)
         assert not any(modest.get(b"%d" % i, serializable=True).kvs for i in refused)
 
 
 if __name__ == "__main__":
-    leave(check_bulk_writer() if "bulk" in sys.argv[2:] else check_overload())
+    leave(check_bulk_writers() if "bulk" in sys.argv[2:] else check_overload())

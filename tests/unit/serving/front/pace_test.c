@@ -77,15 +77,9 @@ static void the_loan_ends_when_the_links_become_narrow(void **ctx)
 
 static void slower_syncs_end_the_wait_before_the_deadline(void **ctx)
 {
-    struct pace_wait wait = {.deadline_ms = 10000, .timeout_ms = 7000};
-    assert_false(pace_wait_is_over(&wait, 9999));
-    wait.sync_ms = 800;
-    assert_false(pace_wait_is_over(&wait, 3000));
-    assert_true(pace_wait_is_over(&wait, 3001));
-    wait.deadline_ms = 5000;
-    assert_true(pace_wait_is_over(&wait, 0));
-    wait.deadline_ms = UINT64_MAX;
-    assert_false(pace_wait_is_over(&wait, 60000));
+    assert_int_equal(pace_notice_ms(0, 7000), 0);
+    assert_int_equal(pace_notice_ms(300, 7000), 4800);
+    assert_int_equal(pace_notice_ms(800, 7000), 7000);
 }
 
 int main(void)
