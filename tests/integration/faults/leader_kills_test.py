@@ -158,6 +158,7 @@ def main():
             leader.kill()
             callers.wait_served([m for m in cluster.members if m is not leader])
             leader.start()
+            assert not (all_ours and callers.failures), callers.failures  # while the logs still show why
         callers.wait_served(cluster.members)
         wait_for(lambda: callers.renewals > 1, "a renewal")
         callers.stop()
