@@ -2,7 +2,6 @@
 #include "front/front_internal.h"
 
 #include "base/clock.h"
-#include "flow/write.h"
 #include "front/gateway.h"
 
 #include <sys/param.h>
@@ -301,31 +300,15 @@ const struct rpc_handler calls_handler = {
     .http_closed = http_closed,
 };
 
-/* In an overload the oldest write has too little time left. If such writes kept their turn, the
- * cluster would work only for clients that leave before the answer. */
-static bool would_be_late(const struct request *request)
-{
-    return request->message_bytes > FLOW_SMALL_BYTES &&
-           rpc_call_deadline_ms(request->call) <
-               io_loop_now_ms(request->front->config.loop) + request->conn->pace.latency_ms;
-}
-
-/* Calls that waited for credit, oldest first. A change of leader lets thousands go at once. A write
- * that would be late goes to the end once. It is not refused, because the latency may have been
- * that of a stall which is over. */
+/* Calls that waited for credit, oldest first. A change of leader lets thousands go at once. */
 void calls_admit_waiting(struct front *self)
 {
     self->stage_begin_ns = clock_mono_ns();
     bool has_admitted = false;
     while (admission_may_admit_waiting(self) && !front_is_late(self)) {
+        has_admitted = true;
         struct request *request =
             LIST_ENTRY(list_pop(&self->admission.waiting), struct request, node);
-        if (!request->has_yielded && would_be_late(request)) {
-            request->has_yielded = true;
-            list_push(&self->admission.waiting, &request->node);
-            continue;
-        }
-        has_admitted = true;
         struct front_conn *conn = request->conn;
         request->state = REQUEST_OPEN;
         rpc_call_resume(request->call);

@@ -31,9 +31,8 @@ void pace_give_back(struct pace *self, struct pace_loan *loan, uint64_t now_ms)
     }
     self->batch_bytes += loan->bytes;
     size_t batch_bytes = MAX(self->batch_bytes, self->last_batch_bytes);
-    self->latency_ms = MAX(now_ms, loan->taken_ms + 1) - loan->taken_ms;
-    self->room_bytes =
-        MIN(BATCHES * batch_bytes, loan->all_bytes * LATENCY_MS_MAX / self->latency_ms);
+    uint64_t latency_ms = MAX(now_ms, loan->taken_ms + 1) - loan->taken_ms;
+    self->room_bytes = MIN(BATCHES * batch_bytes, loan->all_bytes * LATENCY_MS_MAX / latency_ms);
     loan->bytes = 0;
 }
 

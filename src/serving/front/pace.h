@@ -13,7 +13,6 @@ struct pace {
     size_t taken_bytes, room_bytes;
     uint64_t batch_ms; /* when the newest batch of answers began */
     size_t batch_bytes, last_batch_bytes;
-    uint64_t latency_ms; /* of the write that was answered last */
 };
 
 /* One write's part. */

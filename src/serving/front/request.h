@@ -79,7 +79,6 @@ struct request {
     bool streaming;       /* an exchange whose response has begun */
     bool owes_answer;     /* a stream with a message whose answer a stop waits for */
     bool has_waited;      /* for credit, since its last proposal */
-    bool has_yielded;     /* its turn for credit, to calls that have more time left */
     bool needs_room;      /* its next proposal counts against the quota */
     bool until_swept;     /* a physical compaction: answered when it has finished */
     bool hides_codes;     /* errors have the code Unknown, but for a deadline and ERR_DECLINED */

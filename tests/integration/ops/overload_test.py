@@ -3,7 +3,7 @@
 
 With the argument "modest": from 30 s on, no write of a modest client fails.
 With "bulk", for many client threads: a patient bulk writer fails neither a modest write nor its own. An impatient one
-does not fill the link either, and the writes that can still meet their deadline go first.
+does not fill the link either.
 """
 import contextlib
 import socket
@@ -80,10 +80,10 @@ def narrow_cluster(*flags):
     return cluster
 
 
-def put_large(member, client, count, timeout=None, key=b"large"):
+def put_large(member, client, count, timeout=None):
     """Returns once the member has read all of them."""
     read = member.metric(PUTS_READ)
-    request = rpc.PutRequest(key=key, value=bytes(500000))
+    request = rpc.PutRequest(key=b"large", value=bytes(500000))
     puts = [client.kv.Put.future(request, timeout=timeout) for _ in range(count)]
     wait_for(lambda: member.metric(PUTS_READ) >= read + count, "all writes have been read")
     return puts
@@ -101,18 +101,6 @@ def check_impatient_writer(member, bulk, modest):
     puts[15].exception()  # after 4 s
     before = modest.get(b"k", serializable=True).header.revision
     assert modest.put(b"k").header.revision - before < WINDOW_PUTS * 3 / 4
-    wait_for(lambda: all(put.done() for put in puts), "the writes have ended")
-    modest.put(b"k")
-
-
-def check_late_write(member, bulk):
-    """Its turn comes after 4 s, and it would then take 2 s."""
-    puts = put_large(member, bulk, 24)
-    late, = put_large(member, bulk, 1, timeout=5.5, key=b"late")
-    patient, = put_large(member, bulk, 1)
-    revision = patient.result().header.revision
-    assert all(put.result() for put in puts) and late.exception()
-    assert not bulk.get(b"late", revision=revision).kvs
 
 
 def check_bulk_writers():
@@ -123,7 +111,6 @@ def check_bulk_writers():
         modest.put(b"k")
         check_patient_writer(member, bulk, modest)
         check_impatient_writer(member, bulk, modest)
-        check_late_write(member, bulk)
 
 
 def check_overload():
