@@ -44,6 +44,15 @@ def call_all(clients, method, request):
     return [call.result() for call in calls]
 
 
+def fill_the_credit(member, clients):
+    """Of a member with 256 MiB, whose disk stalls after one Put."""
+    puts = []
+    for client in clients[:16]:
+        puts.append(client.kv.Put.future(LARGE_PUT, timeout=PATIENCE_S))
+        wait_for(lambda: member.metric(PUTS_READ) > len(puts), "the write has been read")
+    return puts
+
+
 class StalledPut:
     """Sends all but the last byte of 1.5 MB, which is as much as the slowest sender must send in 90 s."""
 
@@ -112,10 +121,7 @@ def large_writes_wait_before_the_core():
         clients[0].put(b"k")
         fault.set(stall=SYNC)
         try:
-            puts = []
-            for client in clients[:16]:
-                puts.append(client.kv.Put.future(LARGE_PUT, timeout=PATIENCE_S))
-                wait_for(lambda: member.metric(PUTS_READ) > len(puts), "the write has been read")
+            puts = fill_the_credit(member, clients)
             read = clients[20].kv.Range.future(large_read, timeout=PATIENCE_S)
             wait_for(lambda: member.metric(PUTS_READ.replace("Put", "Range")), "the read has arrived")
         finally:
@@ -147,8 +153,8 @@ def a_burst_at_a_slow_disk_goes_on_before_its_deadline():
     with cluster, Client(member) as client:
         client.put(b"k")
         fault.strike("fdatasync", IS_SLOW, 2200, count=100)
-        client.put(b"k")
-        before = client.put(b"k").header.revision
+        for _ in range(10):  # the member takes a sample of its syncs every 10 s, and needs two
+            before = client.put(b"k").header.revision
         fault.set(stall=SYNC)
         try:
             puts = [client.kv.Put.future(LARGE_PUT, timeout=37) for _ in range(10)]
@@ -166,10 +172,7 @@ def an_overtaken_upload_keeps_its_turn():
         older, newer = (StalledPut(member, value_bytes=size) for size in (100000, 100001))
         fault.set(stall=SYNC)
         try:
-            puts = []
-            for client in clients[:16]:
-                puts.append(client.kv.Put.future(LARGE_PUT, timeout=PATIENCE_S))
-                wait_for(lambda: member.metric(PUTS_READ) > len(puts), "the write has been read")
+            puts = fill_the_credit(member, clients)
             for count, upload in enumerate([newer, older], len(puts) + 1):
                 upload.socket.sendall(http2.frame(http2.DATA, http2.END_STREAM, 1, bytes(1)))
                 wait_for(lambda: member.metric(PUTS_READ) > count, "the upload is complete")
