@@ -32,13 +32,15 @@ static void the_least_sync_follows_a_slow_disk_and_its_recovery(void **ctx)
 static void stalls_and_large_batches_do_not_raise_the_least_sync(void **ctx)
 {
     struct log_pace pace = {0};
+    while (pace.answered_ms < 20000)
+        least_after(&pace, SMALL, 2);
     for (unsigned stall = 0; stall < 10; stall++) {
         least_after(&pace, SMALL, 2);
         for (unsigned i = 0; i < 4; i++)
-            assert_in_range(least_after(&pace, SMALL, 2000), 0, 2);
+            assert_int_equal(least_after(&pace, SMALL, 2000), 2);
     }
     for (unsigned i = 0; i < 30; i++)
-        assert_in_range(least_after(&pace, LARGE, 900), 0, 2);
+        assert_int_equal(least_after(&pace, LARGE, 900), 2);
 }
 
 int main(void)
