@@ -26,7 +26,7 @@ struct peer_conn {
     const struct peer_conn_owner *owner; /* NULL: accepted, or given up */
     void *ctx;
     enum conn_state state;
-    bool writable;
+    bool writable, has_tls_failed;
     err why;
     struct io_dial dial;
     uint64_t read_timeout_ms, stall_grace_ms;
@@ -116,11 +116,12 @@ static struct peer_conn *conn_new(struct peer_conn_net *net)
     return self;
 }
 
-static void tell_tls_failure(const struct peer_conn *self, const char *reason)
+static void tell_tls_failure(struct peer_conn *self, const char *reason)
 {
     const struct peer_dialer *dialer = self->net->dialer;
     if (!reason || !self->url.is_secure)
         return;
+    self->has_tls_failed = true;
     if (self->owner && self->owner->tls_failed)
         self->owner->tls_failed(self->ctx, reason);
     else if (dialer && dialer->tls_failed)
@@ -453,6 +454,11 @@ bool peer_conn_is_certified(const struct peer_conn *self)
 {
     struct bytes name;
     return self->socket.fd >= 0 && tls_socket_common_name(&self->socket, &name);
+}
+
+bool peer_conn_has_tls_failed(const struct peer_conn *self)
+{
+    return self->has_tls_failed;
 }
 
 bool peer_conn_usable(const struct peer_conn *self)

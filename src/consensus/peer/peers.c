@@ -192,6 +192,8 @@ bool peers_status(const struct peers *self, uint64_t id, struct peer_status *ret
         return false;
     struct peer_status status = {.active = peer->active,
                                  .since_ms = peer->active_since_ms,
+                                 .rejected_ms = peer->rejected_ms,
+                                 .hung_up_ms = peer->hung_up_ms,
                                  .round_trip_ns = peer->probe.round_trip_ns,
                                  .clock_difference_ns = peer->probe.difference_ns,
                                  .version = peer->version,

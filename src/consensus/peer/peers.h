@@ -284,6 +284,11 @@ struct peer_status {
     bool sending[2];
     bool active;
     uint64_t since_ms; /* of the last change of active; 0: never */
+    /* When it last denied us a stream: by a failed handshake, or by its answer. 0: never. */
+    uint64_t rejected_ms;
+    /* When it last finished the handshake and then gave no answer. Members do that if the caller's
+     * certificate does not cover the caller's address. 0: never. */
+    uint64_t hung_up_ms;
     uint64_t round_trip_ns;
     int64_t clock_difference_ns;
     struct cluster_version version;

@@ -133,9 +133,10 @@ struct peer {
     struct poster posters[POSTERS];
     struct probe probe;
     bool active;
-    bool has_other_history;   /* or origin, when it last answered */
-    bool is_gone;             /* has been reported so since a stream was last open */
-    uint64_t active_since_ms; /* of the last change; 0: never */
+    bool has_other_history;           /* or origin, when it last answered */
+    bool is_gone;                     /* has been reported so since a stream was last open */
+    uint64_t active_since_ms;         /* of the last change; 0: never */
+    uint64_t rejected_ms, hung_up_ms; /* as in peer_status */
     struct cluster_version version;
     struct snapshot_out *snapshot; /* that is sent to it; NULL: none */
     bool takes_stream;             /* by its last SNAPSHOT_HEADER */

@@ -91,6 +91,11 @@ static void on_opened(void *ctx, struct peer_conn *conn)
     CHECK(err_ok(e)); /* it has just been opened */
 }
 
+static void note_rejection(struct stream_in *self)
+{
+    self->peer->rejected_ms = io_loop_now_ms(self->peer->peers->loop);
+}
+
 static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
 {
     struct stream_in *self = ctx;
@@ -99,6 +104,7 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     self->theirs = 0;
     (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &self->theirs).code;
     if (self->theirs == peer->peers->cluster_id && peer_answer_is_foreign(peer, conn)) {
+        note_rejection(self);
         go_down(self, ERR_MISMATCH);
         return;
     }
@@ -107,6 +113,7 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     if (self->theirs != peer->peers->cluster_id) {
         peer_refused(peer, peer_way_text(self->way), 412, BYTES_LIT("cluster ID mismatch"),
                      self->theirs);
+        note_rejection(self);
         go_down(self, ERR_MISMATCH);
         return;
     }
@@ -168,6 +175,10 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
                      self->theirs);
     if (self->open)
         metric_add(&self->peer->metrics->received_failures, 1);
+    else if (peer_conn_has_tls_failed(conn) || (status >= 400 && status < 500))
+        note_rejection(self);
+    else if (!status && self->peer->urls[self->url_at].is_secure)
+        self->peer->hung_up_ms = io_loop_now_ms(self->peer->peers->loop);
     go_down(self, err_ok(result) ? ERR_CLOSED : result);
 }
 
@@ -191,6 +202,8 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
     if (self->conn != conn)
         return;
     self->conn = NULL;
+    if (peer_conn_has_tls_failed(conn))
+        note_rejection(self);
     if (err_is(why, ERR_REFUSED))
         note_refusal(self);
     peer_failed(self->peer, peer_way_text(self->way), why);

@@ -54,25 +54,30 @@ bool container_health_withholds_name(const struct url_list *peer_urls)
     return false;
 }
 
-static void end_patience(void *ctx)
-{
-    struct container_health *self = ctx;
-    if (!self->was_refused || !self->was_refused(self->ctx))
-        self->has_started = true;
-}
-
 /* The loop does not run while a large store loads, and that time is no wait for other members. */
 static void begin_patience(void *ctx)
 {
     struct container_health *self = ctx;
+    self->waits_since_ms = io_loop_now_ms(self->loop);
     io_loop_timer_after(self->loop, &self->patience, self->patience_ms);
 }
 
+static void end_patience(void *ctx)
+{
+    struct container_health *self = ctx;
+    if (!self->has_started && self->is_rejected &&
+        self->is_rejected(self->ctx, self->waits_since_ms))
+        begin_patience(self);
+    else
+        self->has_started = true;
+}
+
 void container_health_init(struct container_health *self, struct io_loop *loop,
-                           uint64_t patience_ms, bool (*was_refused)(void *ctx), void *ctx)
+                           uint64_t patience_ms, bool (*is_rejected)(void *ctx, uint64_t since_ms),
+                           void *ctx)
 {
     *self = (struct container_health){
-        .loop = loop, .patience_ms = patience_ms, .was_refused = was_refused, .ctx = ctx};
+        .loop = loop, .patience_ms = patience_ms, .is_rejected = is_rejected, .ctx = ctx};
     struct io_listener_config config = {.accepted = answer, .ctx = self};
     /* A failure is no reason not to start: the container may have another member already. */
     if (!getenv("CORACLE_CONTAINER_HEALTH") || find_address(&config.address).code ||

@@ -9,8 +9,8 @@
  * therefore counts as started when it first serves under a leader, or else after
  * patience_ms. It stays so, because Swarm kills a container that fails the check.
  *
- * A member that a peer has refused goes on waiting, so that a rolling update to bad settings stops
- * at the first member.
+ * The wait begins again if so many peers have rejected the member that it can have no quorum. So a
+ * rolling update to bad settings stops at the first member, and one bad peer holds nobody up.
  *
  * Thread: the loop's, so that a process that hangs gives no answer. */
 #pragma once
@@ -27,20 +27,21 @@ struct container_health {
     struct io_loop *loop;
     struct io_listener *listener; /* NULL: no check can ask */
     struct io_timer first_pass, patience;
-    uint64_t patience_ms;
-    bool (*was_refused)(void *ctx); /* by a peer; NULL: it has no peers */
+    uint64_t patience_ms, waits_since_ms;
+    bool (*is_rejected)(void *ctx, uint64_t since_ms); /* NULL: it has no peers */
     void *ctx;
     bool has_started;
 };
 
 void container_health_init(struct container_health *self, struct io_loop *loop,
-                           uint64_t patience_ms, bool (*was_refused)(void *ctx), void *ctx);
+                           uint64_t patience_ms, bool (*is_rejected)(void *ctx, uint64_t since_ms),
+                           void *ctx);
 /* Also accepts a zeroed struct. */
 void container_health_done(struct container_health *self);
 /* A client's request would now succeed. */
 void container_health_serves(struct container_health *self);
 /* True if Swarm may publish a name in these URLs only once the check passes. Until then, peers may
- * refuse the member's certificate for that reason alone. */
+ * hang up on the member for that reason alone. */
 bool container_health_withholds_name(const struct url_list *peer_urls);
 
 /* Asks the member or proxy of the caller's container. Blocks for half a minute at most.

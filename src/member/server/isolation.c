@@ -59,3 +59,18 @@ void isolation_describe(const struct replica *replica, const char *refusal, cons
             ret_text, ISOLATION_TEXT_MAX,
             "no connection to %.400s; start those members, or run etcd doctor [unreachable]", urls);
 }
+
+bool isolation_is_rejected(const struct replica *replica, const struct peers *peers,
+                           uint64_t since_ms, bool counts_hang_ups)
+{
+    struct health_cluster cluster;
+    replica_health(replica, &cluster);
+    for (struct health_member *at = cluster.members; at < cluster.members + cluster.count; at++) {
+        struct peer_status status;
+        bool rejects =
+            peers_status(peers, at->id, &status) &&
+            (status.rejected_ms > since_ms || (counts_hang_ups && status.hung_up_ms > since_ms));
+        at->troubles = rejects ? TROUBLE_UNREACHABLE : 0;
+    }
+    return cluster.count > 0 && health_margin(&cluster, NOT_HEALTHY, 0) < 0;
+}

@@ -140,11 +140,14 @@ static void tell_supervisor(struct member_run *self, const struct replica_view *
     supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, obstacle, now_ms);
 }
 
-static bool was_refused_by_peer(void *ctx)
+static bool is_rejected(void *ctx, uint64_t since_ms)
 {
     const struct member_run *self = ctx;
-    return (self->tls.dial_failed_ms || (self->life && self->life->bridge.refusal)) &&
-           !container_health_withholds_name(&self->config->advertise_peer_urls);
+    if (!self->life || !self->life->bridge.peers) /* it does not know the voters */
+        return self->tls.dial_failed_ms > since_ms;
+    bool is_published = !container_health_withholds_name(&self->config->advertise_peer_urls);
+    return isolation_is_rejected(self->life->replica, self->life->bridge.peers, since_ms,
+                                 is_published);
 }
 
 static void view_changed(void *ctx)
@@ -614,7 +617,7 @@ static err set_up(struct member_run *self, const char **ret_reason)
     TRY(io_loop_new(&self->loop));
     TRY(io_workers_new(RESOLVERS, &self->resolvers));
     container_health_init(&self->container_health, self->loop, CONTAINER_HEALTH_MEMBER_PATIENCE_MS,
-                          was_refused_by_peer, self);
+                          is_rejected, self);
     io_timer_init(&self->stop_timer, stop_timer_fired, self);
     io_timer_init(&self->ready_timer, ready_timer_fired, self);
     io_timer_init(&self->removed_timer, removed_timer_fired, self);

@@ -110,27 +110,38 @@ def hung_member():
 def refused_members():
     """Swarm's rolling update stops at a member that does not become healthy. One whose peers are down does."""
     run("etcdutl", "cert", "create", "strangers", "member=localhost,127.0.0.1")
+    run("openssl", "req", "-x509", "-noenc", "-newkey=rsa:2048", "-subj=/CN=elsewhere", "-CA=tls/peer-ca.crt",
+        "-CAkey=tls/peer-ca.key", "-addext=subjectAltName=IP:127.0.0.2", "-out=tls/elsewhere-peer.crt",
+        "-keyout=tls/elsewhere-peer.key")
     Path("resolv.conf").write_text("nameserver 127.0.0.11\n")  # as on Swarm's own networks
 
-    def member(port, peer_port, shows="tls", host="127.0.0.1"):
+    def member(port, *peer_ports, shows="tls/member", host="127.0.0.1"):
         url, client_url = f"https://{host}:{port}", f"http://127.0.0.1:{port + 100}"
-        return container(
+        return containers.enter_context(container(
             "--network=host", f"--volume={Path.cwd()}:/files", f"--volume={Path.cwd()}/resolv.conf:/etc/resolv.conf",
             OURS, "etcd", f"--name={port}",
-            f"--initial-cluster={port}={url},{peer_port}=https://127.0.0.1:{peer_port}",
+            f"--initial-cluster={port}={url}," + ",".join(f"{peer}=https://127.0.0.1:{peer}" for peer in peer_ports),
             f"--listen-peer-urls={url}", f"--initial-advertise-peer-urls={url}",
             f"--listen-client-urls={client_url}", f"--advertise-client-urls={client_url}",
-            f"--peer-cert-file=/files/{shows}/member-peer.crt", f"--peer-key-file=/files/{shows}/member-peer.key",
-            "--peer-trusted-ca-file=/files/tls/peer-ca.crt")
+            f"--peer-cert-file=/files/{shows}-peer.crt", f"--peer-key-file=/files/{shows}-peer.key",
+            "--peer-trusted-ca-file=/files/tls/peer-ca.crt"))
 
-    with member(3101, 3102) as wary, member(3102, 3101, shows="strangers") as stranger, member(3103, 3101) as foreign:
-        for name in wary, stranger, foreign:
+    with contextlib.ExitStack() as containers:
+        refused = {"wary": member(3101, 3102),
+                   "stranger": member(3102, 3101, shows="strangers/member"),
+                   "stranger with a name": member(3103, 3101, shows="strangers/member", host="localhost"),
+                   "of another cluster": member(3104, 3101),
+                   "certified for another address": member(3105, 3101, shows="tls/elsewhere")}
+        for name in refused.values():
             poll(lambda name=name: inspect(name)["State"]["Health"]["Log"], "its first check")
-        with member(3104, 3105) as alone, member(3106, 3101, host="localhost") as unpublished:
-            wait_health(alone, "healthy")
-            wait_health(unpublished, "healthy")
-        for name in wary, stranger, foreign:
-            assert "has not reported its start" in docker("exec", name, "etcd", "container-health", status=1).stderr
+        alone, beside_one_stranger = member(3106, 3199), member(3107, 3102, 3199)
+        unpublished = member(3108, 3101, shows="tls/elsewhere", host="localhost")
+        for name in alone, beside_one_stranger, unpublished:
+            wait_health(name, "healthy")
+        for case, name in refused.items():
+            assert "has not reported its start" in docker("exec", name, "etcd", "container-health", status=None).stderr, case
+        docker("stop", refused["stranger"])
+        wait_health(refused["wary"], "healthy")
 
 
 def bitnami_volume():
