@@ -41,15 +41,22 @@ def let_lead(clients, target):
         wait_for(lambda c=client: not error_of(c.get, b"k"), "a linearizable read")
 
 
+def compact_everywhere(clients, client, revision):
+    """etcd keeps no hash of a compaction that begins before the previous one has ended on the same member."""
+    client.compact(revision, physical=True)
+    for member in (each.member for each in clients if each.member.theirs):
+        member.wait_for_log("finished scheduled compaction", '"compact-revision":%d,' % revision)
+
+
 def compared(clients, leader):
     """After each compaction the leader compares the hashes of all."""
     said = "successfully checked hash on whole cluster" if leader.theirs else '"finished compaction hash check"'
     for client in clients:
         for n in range(20):
             client.put(b"/v/%02d" % n)
-        client.compact(client.delete(b"/v/07").header.revision, physical=True)
+        compact_everywhere(clients, client, client.delete(b"/v/07").header.revision)
         before = leader.log_size()
-        client.compact(client.put(b"/v/07").header.revision, physical=True)
+        compact_everywhere(clients, client, client.put(b"/v/07").header.revision)
         leader.wait_for_log(said, since=before)
     assert clients[0].alarms() == []
 
