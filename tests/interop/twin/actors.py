@@ -34,7 +34,8 @@ def programs_of(story):
 class Actor:
     def __init__(self, *command):
         self.process = subprocess.Popen(list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        assert self.process.stdout.readline() == "ready\n", "%s does not start" % command[0]
+        line = self.process.stdout.readline()
+        assert line == "ready\n", "%s does not start: %r" % (command[0], line)
 
     def cue(self):
         print(file=self.process.stdin, flush=True)
@@ -60,7 +61,9 @@ def go_actor(stage, seed, clients, operators=(), victim_ttl=0):
 
 def guest_actor(stage, client):
     if client.library == "java":
-        command = ["java", "-XX:TieredStopAtLevel=1", "-cp", foreign.program("java") + "/lib/*", SOURCES / "Actor.java"]
+        # Java names its file of counters after the process ID, which is the same in the plays' namespaces.
+        command = ["java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", foreign.program("java") + "/lib/*",
+                   SOURCES / "Actor.java"]
     else:
         command = [sys.executable, SOURCES / "actor.py", client.library]
     endpoints = ",".join(stage.members[number].url for number in client.members)
