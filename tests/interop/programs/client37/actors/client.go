@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
@@ -176,7 +177,16 @@ func (c *client) grant(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errorOf(c.etcd.Revoke(ctx, lease.ID))
+	// The library repeats a revocation. If a failed attempt has taken effect, the next finds no lease.
+	var attempts []error
+	_, err = c.etcd.Revoke(context.WithValue(ctx, attemptsKey{}, &attempts), lease.ID)
+	if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+		return err
+	}
+	if len(attempts) == 1 {
+		return errors.New("wrong: a lease that was just granted is gone")
+	}
+	return fmt.Errorf("%w, after %w", err, rpctypes.Error(attempts[0]))
 }
 
 // checkSession fails once for each session that is lost, and makes the next.

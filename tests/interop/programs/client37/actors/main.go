@@ -61,6 +61,11 @@ func (counter) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Contex
 func (counter) HandleConn(context.Context, stats.ConnStats)                       {}
 
 func (c counter) HandleRPC(ctx context.Context, event stats.RPCStats) {
+	if end, ended := event.(*stats.End); ended {
+		if attempts, kept := ctx.Value(attemptsKey{}).(*[]error); kept {
+			*attempts = append(*attempts, end.Error)
+		}
+	}
 	if _, sent := event.(*stats.OutPayload); !sent {
 		return
 	}
@@ -72,6 +77,9 @@ func (c counter) HandleRPC(ctx context.Context, event stats.RPCStats) {
 	defer journalLock.Unlock()
 	requests[row]++
 }
+
+// attemptsKey leads to a *[]error, which gets the result of each attempt of a unary call.
+type attemptsKey struct{}
 
 func must[T any](value T, err error) T {
 	if err != nil {
