@@ -26,7 +26,7 @@ struct peer_conn {
     const struct peer_conn_owner *owner; /* NULL: accepted, or given up */
     void *ctx;
     enum conn_state state;
-    bool writable, has_tls_failed;
+    bool writable, is_rejected;
     err why;
     struct io_dial dial;
     uint64_t read_timeout_ms, stall_grace_ms;
@@ -121,7 +121,7 @@ static void tell_tls_failure(struct peer_conn *self, const char *reason)
     const struct peer_dialer *dialer = self->net->dialer;
     if (!reason || !self->url.is_secure)
         return;
-    self->has_tls_failed = true;
+    self->is_rejected |= !tls_socket_is_remote_at_fault(&self->socket);
     if (self->owner && self->owner->tls_failed)
         self->owner->tls_failed(self->ctx, reason);
     else if (dialer && dialer->tls_failed)
@@ -456,9 +456,9 @@ bool peer_conn_is_certified(const struct peer_conn *self)
     return self->socket.fd >= 0 && tls_socket_common_name(&self->socket, &name);
 }
 
-bool peer_conn_has_tls_failed(const struct peer_conn *self)
+bool peer_conn_is_rejected(const struct peer_conn *self)
 {
-    return self->has_tls_failed;
+    return self->is_rejected;
 }
 
 bool peer_conn_usable(const struct peer_conn *self)

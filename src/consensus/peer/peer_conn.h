@@ -92,8 +92,8 @@ void peer_conn_close(struct peer_conn *self);
 void peer_conn_active(void *conn, struct rpc_conn *http);
 /* The other end has shown a certificate, and it was verified. */
 bool peer_conn_is_certified(const struct peer_conn *self);
-/* In fetched, closed: TLS has failed at one of the host's addresses. */
-bool peer_conn_has_tls_failed(const struct peer_conn *self);
+/* In fetched, closed: TLS has failed at one of the host's addresses, perhaps by our fault. */
+bool peer_conn_is_rejected(const struct peer_conn *self);
 /* Connected, and a fetch may begin. */
 bool peer_conn_usable(const struct peer_conn *self);
 /* It still waits for the addresses of its host. */

@@ -175,7 +175,7 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
                      self->theirs);
     if (self->open)
         metric_add(&self->peer->metrics->received_failures, 1);
-    else if (peer_conn_has_tls_failed(conn) || (status >= 400 && status < 500))
+    else if (peer_conn_is_rejected(conn) || (status >= 400 && status < 500))
         note_rejection(self);
     else if (!status && self->peer->urls[self->url_at].is_secure)
         self->peer->hung_up_ms = io_loop_now_ms(self->peer->peers->loop);
@@ -202,7 +202,7 @@ static void on_closed(void *ctx, struct peer_conn *conn, err why)
     if (self->conn != conn)
         return;
     self->conn = NULL;
-    if (peer_conn_has_tls_failed(conn))
+    if (peer_conn_is_rejected(conn))
         note_rejection(self);
     if (err_is(why, ERR_REFUSED))
         note_refusal(self);

@@ -297,3 +297,10 @@ const char *tls_socket_failure(const struct io_socket *socket)
         return "EOF (the server left during the TLS handshake; does it expect http://?)";
     return NULL;
 }
+
+bool tls_socket_is_remote_at_fault(const struct io_socket *socket)
+{
+    const struct tls_engine *engine = tls_socket_engine(socket);
+    long code = engine && engine->ssl ? SSL_get_verify_result(engine->ssl) : X509_V_OK;
+    return code == X509_V_ERR_CERT_HAS_EXPIRED || code == X509_V_ERR_HOSTNAME_MISMATCH;
+}

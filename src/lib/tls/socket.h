@@ -44,3 +44,6 @@ bool tls_socket_is_http2(const struct io_socket *socket);
 bool tls_socket_common_name(const struct io_socket *socket, struct bytes *ret_name);
 /* Why TLS has failed on the socket, in words; NULL if it has not. */
 const char *tls_socket_failure(const struct io_socket *socket);
+/* True if the other end's certificate is out of date, or for another host. Any other failure may
+ * come from our own settings. */
+bool tls_socket_is_remote_at_fault(const struct io_socket *socket);

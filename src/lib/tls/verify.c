@@ -117,8 +117,11 @@ struct verification {
 static int accept_path(void *ctx, const STACK_OF(X509) * path, struct tls_reason *ret_reason)
 {
     struct verification *self = ctx;
-    if (!err_ok(check_identity(self->rules, path, ret_reason)))
-        return X509_V_ERR_CERT_REJECTED;
+    if (!err_ok(check_identity(self->rules, path, ret_reason))) {
+        const char *host = self->rules->host;
+        bool is_for_other_host = host && !tls_cert_has_host(sk_X509_value(path, 0), host);
+        return is_for_other_host ? X509_V_ERR_HOSTNAME_MISMATCH : X509_V_ERR_CERT_REJECTED;
+    }
     STACK_OF(X509) *chain = X509_chain_up_ref(self->shown);
     CHECK(chain && X509_add_cert(chain, sk_X509_value(path, sk_X509_num(path) - 1),
                                  X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP));

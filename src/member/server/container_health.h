@@ -9,8 +9,8 @@
  * therefore counts as started when it first serves under a leader, or else after
  * patience_ms. It stays so, because Swarm kills a container that fails the check.
  *
- * The wait begins again if so many peers have rejected the member that it can have no quorum. So a
- * rolling update to bad settings stops at the first member, and one bad peer holds nobody up.
+ * The wait begins again if peers have rejected the member (server/isolation.h), so that a rolling
+ * update to bad settings stops at the first member.
  *
  * Thread: the loop's, so that a process that hangs gives no answer. */
 #pragma once

@@ -61,15 +61,16 @@ void isolation_describe(const struct replica *replica, const char *refusal, cons
 }
 
 bool isolation_is_rejected(const struct replica *replica, const struct peers *peers,
-                           uint64_t since_ms, bool counts_hang_ups)
+                           uint64_t since_ms, bool is_name_withheld)
 {
     struct health_cluster cluster;
     replica_health(replica, &cluster);
     for (struct health_member *at = cluster.members; at < cluster.members + cluster.count; at++) {
-        struct peer_status status;
-        bool rejects =
-            peers_status(peers, at->id, &status) &&
-            (status.rejected_ms > since_ms || (counts_hang_ups && status.hung_up_ms > since_ms));
+        struct peer_status status = {0};
+        (void)peers_status(peers, at->id, &status);
+        bool rejects = status.rejected_ms > since_ms;
+        if (!is_name_withheld && (rejects || status.hung_up_ms > since_ms))
+            return true;
         at->troubles = rejects ? TROUBLE_UNREACHABLE : 0;
     }
     return cluster.count > 0 && health_margin(&cluster, NOT_HEALTHY, 0) < 0;

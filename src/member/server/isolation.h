@@ -13,7 +13,9 @@ const char *isolation_refusal(enum peer_notice_kind kind);
 /* The most specific cause that is known; empty if there is none. Both texts may be NULL. */
 void isolation_describe(const struct replica *replica, const char *refusal, const char *tls_failure,
                         char ret_text[ISOLATION_TEXT_MAX]);
-/* True if the voters that have rejected this member since then leave it no quorum. Voters that are
- * merely down do not count. `counts_hang_ups`: see peer_status.hung_up_ms. */
+/* True if a peer has rejected this member since then. Peers that are merely down do not count.
+ * If the member's name is withheld, good peers hang up on it too. Then only those count that reject
+ * it explicitly, and only if they leave it no quorum: one bad peer must not keep the name withheld.
+ */
 bool isolation_is_rejected(const struct replica *replica, const struct peers *peers,
-                           uint64_t since_ms, bool counts_hang_ups);
+                           uint64_t since_ms, bool is_name_withheld);

@@ -145,9 +145,9 @@ static bool is_rejected(void *ctx, uint64_t since_ms)
     const struct member_run *self = ctx;
     if (!self->life || !self->life->bridge.peers) /* it does not know the voters */
         return self->tls.dial_failed_ms > since_ms;
-    bool is_published = !container_health_withholds_name(&self->config->advertise_peer_urls);
-    return isolation_is_rejected(self->life->replica, self->life->bridge.peers, since_ms,
-                                 is_published);
+    return isolation_is_rejected(
+        self->life->replica, self->life->bridge.peers, since_ms,
+        container_health_withholds_name(&self->config->advertise_peer_urls));
 }
 
 static void view_changed(void *ctx)

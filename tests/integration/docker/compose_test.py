@@ -127,16 +127,17 @@ def refused_members():
             "--peer-trusted-ca-file=/files/tls/peer-ca.crt"))
 
     with contextlib.ExitStack() as containers:
-        refused = {"wary": member(3101, 3102),
+        refused = {"wary": member(3101, 3102, 3199),
                    "stranger": member(3102, 3101, shows="strangers/member"),
                    "stranger with a name": member(3103, 3101, shows="strangers/member", host="localhost"),
                    "of another cluster": member(3104, 3101),
                    "certified for another address": member(3105, 3101, shows="tls/elsewhere")}
         for name in refused.values():
             poll(lambda name=name: inspect(name)["State"]["Health"]["Log"], "its first check")
-        alone, beside_one_stranger = member(3106, 3199), member(3107, 3102, 3199)
+        alone, renewed = member(3106, 3199), member(3109, 3105)
+        beside_one_stranger = member(3107, 3102, 3199, host="localhost")
         unpublished = member(3108, 3101, shows="tls/elsewhere", host="localhost")
-        for name in alone, beside_one_stranger, unpublished:
+        for name in alone, renewed, beside_one_stranger, unpublished:
             wait_health(name, "healthy")
         for case, name in refused.items():
             assert "has not reported its start" in docker("exec", name, "etcd", "container-health", status=None).stderr, case
