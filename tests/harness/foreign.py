@@ -130,10 +130,9 @@ def build_zookeeper(folder):
                         "-DoutputDirectory=%s" % folder], folder)
 
 
-def find_protoc(folder):
-    """Rust's etcd-client makes its stubs when it is built. Returns what cargo's environment needs for that."""
-    if shutil.which("protoc"):
-        return {}
+def fetch_protoc(folder):
+    """Rust's etcd-client makes its stubs when it is built. Returns what cargo's environment needs for that.
+    The system's protoc may lack Google's .proto files, as it does after scripts/deps.sh."""
     require("mvn")
     machine = {"aarch64": "aarch_64"}.get(platform.machine(), platform.machine())
     for artifact in ("protoc:%s:exe:linux-%s" % (PROTOBUF, machine), "protobuf-java:" + PROTOBUF):
@@ -149,7 +148,7 @@ def find_protoc(folder):
 def build_rust(folder):
     require("cargo")
     with tempfile.TemporaryDirectory(dir=folder) as work:
-        protoc = find_protoc(Path(work))
+        protoc = fetch_protoc(Path(work))
         fetch("etcd-client", ["cargo", "fetch", "--locked"], SOURCES / "rust")
         compile_with(["cargo", "build", "--locked", "--offline"], SOURCES / "rust", CARGO_TARGET_DIR=work,
                      CARGO_PROFILE_DEV_DEBUG="0", **protoc)
