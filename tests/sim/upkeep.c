@@ -23,6 +23,7 @@
 #include "datadir/condemned.h"
 #include "member_internal.h"
 #include "revlog/verify.h"
+#include "roster.h"
 
 #include <stdlib.h>
 
@@ -374,6 +375,9 @@ void upkeep_check_healed(struct sim *sim)
             check_compacted(sim, member);
         if (member->state != MEMBER_UP || !member->suspect)
             continue;
+        if (member_lacks_store(member) &&
+            roster_was_removed(oracle_roster(sim->oracle), member->id))
+            continue; /* nobody owes it a store */
         (void)member_inside(member, check_store, member);
         member->suspect = false; /* all checks hold for it again */
         patient_of(member)->must_be_sound = true;
