@@ -56,7 +56,8 @@ struct world {
     size_t change_count;
     bool live[KEYS];
     uint64_t now_ms;
-    bool time_goes; /* else nobody is ever late */
+    uint64_t busy_deliveries; /* since the hub last had no work */
+    bool time_goes;           /* else nobody is ever late */
     bool gets_snapshots;
     uint64_t deliveries, events, compacted, progresses, large, installs;
 };
@@ -316,7 +317,8 @@ static bool on_deliver(void *owner, const struct watch_delivery *delivery)
          i++)
         assert_false(owed(seen, &world->changes[i]));
     assert_true(first == last || seen->began_in_past || self->late ||
-                self->deliveries + WATCHERS > WATCH_SLOW_DELIVERIES);
+                self->deliveries + WATCHERS > WATCH_SLOW_DELIVERIES ||
+                world->busy_deliveries >= WATCH_OVERLOAD_DELIVERIES);
     self->deliveries++;
     assert_true(first == last || bytes <= WATCH_EVENTS_BYTES_MAX);
     if (delivery->events.len)
@@ -329,6 +331,7 @@ static bool on_deliver(void *owner, const struct watch_delivery *delivery)
     seen->next = last + 1;
     seen->said = delivery->revision;
     world->deliveries++;
+    world->busy_deliveries++;
     world->events += count;
     return true;
 }
@@ -519,8 +522,10 @@ static bool run_hub(struct world *self, unsigned budget)
     bool more = watch_hub_run(self->hub, view, self->now_ms, &budget);
     more |= end_some_fetches();
     MUST_OK(watch_hub_fault(self->hub));
-    if (!more)
+    if (!more) {
         assert_false(watch_hub_has_work(self->hub, view));
+        self->busy_deliveries = 0;
+    }
     for (unsigned i = 0; i < STREAMS && !more; i++)
         note_caught_up(self, &self->channels[i], view->revision);
     epoch_leave(self->rig.slot);
