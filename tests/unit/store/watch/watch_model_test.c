@@ -10,7 +10,8 @@
 
 #define KEYS        24
 #define STREAMS     8
-#define WATCHERS    64 /* of a stream */
+#define WATCHERS    64   /* of a stream */
+#define STEPS       5000 /* unless the arguments ask for more */
 #define CHANGES     60000
 #define VALUE_BYTES 100000
 
@@ -641,7 +642,21 @@ static void step(struct world *self)
     }
 }
 
-static void finish(struct world *self)
+/* Only a long run's backlog may outlast one round, and each round must then deliver events. With a
+ * tiny page cache that would take many minutes, so later rounds find all pages resident. */
+static void catch_up(struct world *self, bool is_long)
+{
+    for (;;) {
+        uint64_t events = self->events;
+        for (unsigned i = 0; i < 100000; i++)
+            if (!run_hub(self, 100))
+                return;
+        assert_true(is_long && self->events > events);
+        rig_cache.cold_one_in = 0;
+    }
+}
+
+static void finish(struct world *self, bool is_long)
 {
     for (unsigned i = 0; i < STREAMS; i++) {
         struct channel *channel = &self->channels[i];
@@ -650,8 +665,7 @@ static void finish(struct world *self)
         watch_stream_ready(self->hub, channel->stream);
     }
     rig_publish(&self->rig);
-    for (unsigned i = 0; run_hub(self, 100); i++)
-        assert_true(i < 100000);
+    catch_up(self, is_long);
     struct watch_counts counts;
     watch_hub_counts(self->hub, &counts);
     assert_int_equal(counts.behind, 0);
@@ -696,7 +710,7 @@ static void play(uint64_t seed, unsigned steps)
         start_over(self, &self->channels[i]);
     for (unsigned i = 0; i < steps; i++)
         step(self);
-    finish(self);
+    finish(self, steps > STEPS);
     assert_true(self->deliveries > 100 && self->compacted > 0 && self->progresses > 0 &&
                 self->large > 0 && (self->installs > 0) == self->gets_snapshots);
     watch_hub_free(self->hub);
@@ -708,13 +722,13 @@ static void test_model(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 6; seed++)
-        play(seed, 5000);
+        play(seed, STEPS);
 }
 
 static void test_cold_pages_change_no_event(void **state)
 {
     rig_cache_set(50, 3);
-    play(3, 5000);
+    play(3, STEPS);
     assert_true(rig_cache.fetches > 100);
 }
 
