@@ -140,7 +140,7 @@ def refused_members():
         for name in alone, renewed, beside_one_stranger, unpublished:
             wait_health(name, "healthy")
         for case, name in refused.items():
-            assert "has not reported its start" in docker("exec", name, "etcd", "container-health", status=None).stderr, case
+            assert "has not reported its start" in docker("exec", name, "etcd", "container-health", status=1).stderr, case
         docker("stop", refused["stranger"])
         wait_health(refused["wary"], "healthy")
 
