@@ -94,6 +94,15 @@ static err put_time(struct buf *out, int64_t ns)
     return buf_printf(out, "\"%s\"", text);
 }
 
+/* Rounded up; negative for an expired node. A v3 client can store any number as the expiration. */
+static int64_t seconds_left(int64_t expiration_ns, int64_t now_ns)
+{
+    int64_t left_ns;
+    if (__builtin_sub_overflow(expiration_ns, now_ns, &left_ns))
+        left_ns = INT64_MIN;
+    return left_ns / NS_PER_S + (left_ns % NS_PER_S > 0);
+}
+
 err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,
                       bool with_value, int64_t now_ns)
 {
@@ -117,9 +126,7 @@ err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *
         return OK;
     TRY(buf_printf(out, "%s\"expiration\":", comma));
     TRY(put_time(out, node->expiration_ns));
-    /* Rounded up; below zero where its time is past and it is not yet gone. Zero is left out. */
-    int64_t left_ns = node->expiration_ns - now_ns;
-    int64_t left_s = left_ns > 0 ? (left_ns + NS_PER_S - 1) / NS_PER_S : left_ns / NS_PER_S;
+    int64_t left_s = seconds_left(node->expiration_ns, now_ns);
     return left_s ? buf_printf(out, ",\"ttl\":%lld", (long long)left_s) : OK;
 }
 

@@ -125,6 +125,8 @@ def check_times(cluster, member):
     put(member, "/long", value="1", ttl=500)
     ages = put(member, "/ages", value="1", ttl=99999999999999)["node"]
     assert ages["expiration"] > "2200" and ages["ttl"] > 10 ** 9, ages
+    gateway(member, "put", {"key": b"\0v2/past", "value": b"\x18" + b"\x80" * 9 + b"\x01"})  # expires at INT64_MIN
+    assert call(member, "GET", "/past")[1]["node"]["ttl"] == -9223372036
     put(member, "/dir", dir="true", ttl=8)
     put(member, "/dir/left/deep", value="1")
     time.sleep(5)  # time itself is the subject
