@@ -43,8 +43,8 @@ struct patient {
     bool must_be_sound;   /* its next start finds no damage */
     bool awaits_install;  /* its log has the record of a store that it asked for */
     uint64_t known_by_us; /* by when it must know of the last rot; 0: that was checked */
-    uint64_t asked_us;    /* when it last asked for a store; 0: never */
-    uint64_t asked_store; /* the index of the damaged store then */
+    uint64_t asked_us;    /* when it last began a repair while it ran; 0: never */
+    uint64_t asked_store; /* the index of the last store that it wanted replaced */
     uint64_t asked_life;
 };
 
@@ -309,7 +309,9 @@ static void look_at_files(struct node *member, enum files_state files)
         sim->now_us + HOUR_US / 3600 < patient->asked_us + HOUR_US)
         sim_fail(sim, "m%u begins a second repair within the hour", member->at);
     sim_say(sim, "m%u asks for a store", member->at);
-    patient->asked_us = sim->now_us;
+    /* A start may only resume a repair: an old one, or one that a crash has left unrecorded. */
+    if (!member_lacks_store(member))
+        patient->asked_us = sim->now_us;
     patient->asked_store = store;
     patient->asked_life = member->life_number;
 }

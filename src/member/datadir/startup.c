@@ -163,11 +163,6 @@ static err resync(struct start *self)
     if (boot->has_store && !condemned_is_marked(self->fs, dir)) {
         TRY(check(self, condemned_mark(self->fs, dir, &boot->store.fault), "cannot write to", dir));
         TRY(record_repair(self, damaged_store_path(boot)));
-    } else if (boot->has_store &&
-               !repair_record_wait_s(self->fs, self->data_dir, self->config.now_s)) {
-        /* A crash may have come between mark and record. A failure must not stop the repair. */
-        const char *evidence = damaged_store_path(boot);
-        (void)repair_record_write(self->fs, self->data_dir, self->config.now_s, evidence).code;
     }
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN,
               "this member has no usable store; it asks the leader for a new one",

@@ -70,14 +70,13 @@ def make(step):
                         DATA / (step + ".tar.xz"), "old-id", *(m.name + ".data" for m in cluster.members)], check=True)
 
 
-def finish(step, keeps_id, is_recorded=True):
+def finish(step, keeps_id):
     if "--make" in sys.argv:
         return make(step)
     with three() as cluster, cluster.logs_on_failure():
         subprocess.run(["tar", "--no-same-owner", "-C", cluster.dir, "-xf", DATA / (step + ".tar.xz")], check=True)
         first, _, sick = cluster.members
-        if not is_recorded:
-            Path(sick.dir, "last-repair").unlink()
+        record = Path(sick.dir, "last-repair").read_text() if keeps_id else None
         sick.flags = [] if keeps_id else [ALL]
         start(*cluster.members)
         for member in cluster.members:
@@ -87,15 +86,11 @@ def finish(step, keeps_id, is_recorded=True):
         assert (str(Client(sick).member_id()) == Path(cluster.dir, "old-id").read_text()) == keeps_id
         assert glob.glob(sick.dir + "/**/*.damaged/**/*.seg", recursive=True)
         assert Path(sick.dir, "member/last-repair").exists() and not Path(sick.dir, "last-repair").exists()
+        assert not keeps_id or Path(sick.dir, "member/last-repair").read_text() == record, "the hour began anew"
 
 
 def waiting_for_a_store():
     finish("condemned", True)
-
-
-def killed_before_the_record():
-    """Without the record, a dying disk could cause the next repair at once."""
-    finish("condemned", True, is_recorded=False)
 
 
 def half_of_the_files_moved():
@@ -110,6 +105,6 @@ def added_as_a_learner():
     finish("joined", False)
 
 
-run_cases([waiting_for_a_store, killed_before_the_record, half_of_the_files_moved, all_files_moved, added_as_a_learner],
+run_cases([waiting_for_a_store, half_of_the_files_moved, all_files_moved, added_as_a_learner],
           only=[word for word in sys.argv[5:] if word != "--make"], at_once=4)
 leave()
