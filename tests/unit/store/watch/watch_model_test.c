@@ -58,6 +58,7 @@ struct world {
     bool live[KEYS];
     uint64_t now_ms;
     uint64_t busy_deliveries; /* since the hub last had no work */
+    uint64_t behind_since_ms; /* when a snapshot left all watchers behind; 0: they have caught up */
     bool time_goes;           /* else nobody is ever late */
     bool gets_snapshots;
     uint64_t deliveries, events, compacted, progresses, large, installs;
@@ -272,6 +273,16 @@ static struct seen *seen_of(struct channel *self, int64_t id)
     return NULL;
 }
 
+/* Guarantee 2 of watch.h. */
+static bool may_get_batches(const struct channel *self, const struct seen *seen)
+{
+    const struct world *world = self->world;
+    bool is_slow =
+        self->late || self->deliveries + WATCHERS > WATCH_SLOW_DELIVERIES ||
+        (world->behind_since_ms && world->now_ms >= world->behind_since_ms + WATCH_SLOW_MS);
+    return seen->began_in_past || is_slow || world->busy_deliveries >= WATCH_OVERLOAD_DELIVERIES;
+}
+
 static bool on_deliver(void *owner, const struct watch_delivery *delivery)
 {
     struct channel *self = owner;
@@ -317,9 +328,7 @@ static bool on_deliver(void *owner, const struct watch_delivery *delivery)
     for (size_t i = at; i < world->change_count && world->changes[i].main <= delivery->revision;
          i++)
         assert_false(owed(seen, &world->changes[i]));
-    assert_true(first == last || seen->began_in_past || self->late ||
-                self->deliveries + WATCHERS > WATCH_SLOW_DELIVERIES ||
-                world->busy_deliveries >= WATCH_OVERLOAD_DELIVERIES);
+    assert_true(first == last || may_get_batches(self, seen));
     self->deliveries++;
     assert_true(first == last || bytes <= WATCH_EVENTS_BYTES_MAX);
     if (delivery->events.len)
@@ -525,7 +534,7 @@ static bool run_hub(struct world *self, unsigned budget)
     MUST_OK(watch_hub_fault(self->hub));
     if (!more) {
         assert_false(watch_hub_has_work(self->hub, view));
-        self->busy_deliveries = 0;
+        self->busy_deliveries = self->behind_since_ms = 0;
     }
     for (unsigned i = 0; i < STREAMS && !more; i++)
         note_caught_up(self, &self->channels[i], view->revision);
@@ -582,6 +591,7 @@ static void install(struct world *self)
         for (unsigned j = 0; j < WATCHERS; j++)
             self->channels[i].watchers[j].must_live &=
                 self->channels[i].watchers[j].next > revision;
+    self->behind_since_ms = self->behind_since_ms ?: self->now_ms;
     self->installs++;
 }
 
