@@ -16,6 +16,7 @@ import http.client
 import json
 import os
 import random
+import select
 import signal
 import subprocess
 import threading
@@ -38,6 +39,7 @@ LANGUAGES = {
 }
 QUOTA = ["--quota-backend-bytes", str(8 << 30)]
 LOCK_WAIT_S = 60  # a lock that nobody holds comes at once; one of a client that is gone only when its lease ends
+GIVES_UP_S = 2  # not at once: a key stays if its thread sees the hang-up before it hears that the key is written
 
 
 def commands(only):
@@ -114,16 +116,17 @@ class Load:
         return self.call("kv/range", contenders, LOCK_WAIT_S, member)["count"] == "2"
 
     def waits_and_leaves(self, take, name, lease):
-        """Whether the key of a waiter that hangs up is removed while the lock is still held."""
+        """The key of a waiter that hangs up must be removed while the lock is still held."""
         member = self.random.choice(self.cluster.members)
-        with contextlib.closing(self.request(take, {"name": b64(name), "lease": lease}, LOCK_WAIT_S, member)):
+        with contextlib.closing(self.request(take, {"name": b64(name), "lease": lease}, LOCK_WAIT_S, member)) as waiter:
             wait_for(functools.partial(self.has_waiter, name, member), "a second contender", LOCK_WAIT_S)
+            if select.select([waiter.sock], [], [], GIVES_UP_S)[0]:
+                self.json.find("a waiter is answered while the lock is held", take)
         try:
             wait_for(lambda: not self.has_waiter(name, member), "its key is gone", LOCK_WAIT_S)
         except AssertionError:
+            self.json.find("a lock held for a client that has left", take)
             self.call("lease/revoke", {"ID": lease}, LOCK_WAIT_S)
-            return False
-        return True
 
     def locks(self):
         """JSON clients wait for a lock or an election and hang up; the next one must not wait for
@@ -135,14 +138,12 @@ class Load:
             take, give, answer_key = (
                 ("lock/lock", "lock/unlock", "key") if rounds % 2 else
                 ("election/campaign", "election/resign", "leader"))
-            leases = [self.call("lease/grant", {"TTL": 600}, LOCK_WAIT_S)["ID"] for _ in range(4)]
+            leases = [self.call("lease/grant", {"TTL": 600}, LOCK_WAIT_S)["ID"] for _ in range(3)]
             held = self.call(take, {"name": b64(name), "lease": leases[0]}, LOCK_WAIT_S)[answer_key]
-            # Two tries: the waiter's thread may see the hang-up before it hears that the key is written.
-            if not any(self.waits_and_leaves(take, name, lease) for lease in leases[1:3]):
-                self.json.find("a lock held for a client that has left", take)
+            self.waits_and_leaves(take, name, leases[1])
             self.call(give, {answer_key: held}, LOCK_WAIT_S)
             try:
-                self.call(take, {"name": b64(name), "lease": leases[3]}, LOCK_WAIT_S)
+                self.call(take, {"name": b64(name), "lease": leases[2]}, LOCK_WAIT_S)
             except OSError:
                 self.json.find("a free lock is not given", take)
 
