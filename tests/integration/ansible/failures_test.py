@@ -136,10 +136,23 @@ def restore_with_a_broken_host(site):
         check_last_lines(site.play(RESTORE, "Read-only"), SERVES, "To do: write keys and settings, and start the member (etcd1)")
     assert "Status: true" in site.ctl("auth status")
     check_backups_work(site, THREE[1:])
+    site.refuses("deploy", "A restore is not complete")
     with read_only(site.hosts["etcd1"], "/backups"):
         check_last_lines(site.play(RESTORE, "the nightly backup has failed"), SERVES, "To do: check the backups")
     assert site.ctl("get probe")
     check_backups_work(site, THREE)
+    site.play("deploy")
+
+
+def restore_loses_a_host(site):
+    with read_only(site.hosts["etcd3"], "/etc/etcd"):
+        site.play(RESTORE, "Read-only")
+    site.ctl("put key later")
+    site.lose("etcd3")
+    site.add("etcd3", 24)
+    site.play(REPLACE)
+    site.play("deploy")
+    assert site.ctl("get key") == "key\nlater\n"
 
 
 def the_removal_fails(site):
@@ -161,5 +174,5 @@ def replace_beside_a_broken_host(site):
 
 if __name__ == "__main__":
     cases = [each_task_of_restore, each_task_of_upgrade, each_task_of_replace, restore_with_a_broken_host,
-             the_removal_fails, replace_beside_a_broken_host]
+             restore_loses_a_host, the_removal_fails, replace_beside_a_broken_host]
     main(deploy, *([case for case in cases if case.__name__ in sys.argv] or cases), recent_ansible="--recent" in sys.argv)

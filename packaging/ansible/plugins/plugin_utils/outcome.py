@@ -58,7 +58,8 @@ def state_of_restore(cluster: Cluster) -> str:
     if not begun or begun["label"] != prepared.get("label"):
         return "This run has replaced no data."
     if begun.get("serves"):
-        return "The data is restored, and the cluster serves. The same command will not restore it again."
+        return ("The data is restored, and the cluster serves. The same command will not restore it again, unless you "
+                "first change the hosts or run another playbook.")
     return "The restore has begun. The cluster may be down, or lack its users, until the restore is complete."
 
 

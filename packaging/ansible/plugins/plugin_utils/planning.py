@@ -43,7 +43,9 @@ def check_record(cluster: Cluster, members: list[Member], playbook: str) -> None
         refuse((m.host for m in members if m.survey.token not in ("", record.token, *record.restore.get("tokens", []))),
                f"belongs to a cluster whose folder is not {cluster.folder}. Set coracle_dir, or copy the folder back.")
     if playbook != "restore":
-        if record.restore and not record.restore.get("serves"):
+        # A run ends the restore, whose command would then replace the data again. Only a lost host justifies that.
+        awaits_hosts = record.restore.get("awaits_hosts") and playbook not in ("replace", "remove")
+        if awaits_hosts or (record.restore and not record.restore.get("serves")):
             raise Failure("A restore is not complete. Run restore again.")
         if record.initial_cluster and playbook != "deploy":
             raise Failure("The first deploy is not complete. Run deploy again.")

@@ -206,7 +206,7 @@ def commit(cluster: Cluster) -> None:
     record.initial_cluster, record.restored_revision = "", int(prepared["revision"])
     former_tokens = sorted({str(member.survey.token) for member in cluster.planned("hosts")})
     record.restore = {"request": str(prepared["request"]), "label": str(prepared["label"]), "tokens": former_tokens,
-                      "hosts": identity.digest(cluster.planned("hosts"))}
+                      "hosts": identity.digest(cluster.planned("hosts")), "awaits_hosts": True}
     cluster.save()
     (cluster.folder / FROM_ARCHIVE).unlink(missing_ok=True)
 

@@ -99,6 +99,8 @@ def schedule(cluster: Cluster) -> Result:
     if cluster.record.initial_cluster:
         cluster.record.initial_cluster = ""
         cluster.save()
+    if not cluster.behind("configured") and cluster.record.restore.pop("awaits_hosts", False):
+        cluster.save()
     entries = [(member, find(listed, member)) for member in cluster.planned("enrol")]
     return {"restart": hosts_of(due),
             "join": [member.host for member, entry in entries
