@@ -483,8 +483,10 @@ static void place_anew(struct watch_hub *self, uint32_t number, int64_t revision
     struct watcher *watcher = watcher_at(self, number);
     if (watcher->place == WATCHER_WAITING)
         return;
-    if (watcher->place == WATCHER_LIVE && watcher->least <= self->delivered)
+    if (watcher->place == WATCHER_LIVE && watcher->least <= self->delivered) {
         watcher->least = self->delivered + 1;
+        watcher->at_floor = false;
+    }
     if (watcher->least > revision) {
         watcher_set(self, number, WATCHER_LIVE);
     } else {

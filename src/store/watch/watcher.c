@@ -161,7 +161,7 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
         stream_caught_up(hub, stream);
     watcher->place = place & 31;
     if (place == WATCHER_LIVE)
-        watcher->replays = watcher->at_floor = false;
+        watcher->replays = false;
     if (is_listed(place))
         list_link(hub, number);
     if (place == WATCHER_FREE)

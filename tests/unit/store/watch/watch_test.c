@@ -586,6 +586,26 @@ static void test_a_lost_previous_value_ends_the_watcher(void **state)
     tear_down(&rig, &log);
 }
 
+/* The hub has yet to read that revision, so the watcher is live when the snapshot comes. */
+static void test_a_snapshot_spares_a_start_at_the_compacted_revision(void **state)
+{
+    struct rig rig;
+    struct log log;
+    struct watch_spec spec = {.key = BYTES_LIT("a"), .flags = WATCH_PREV_KV};
+    int64_t id;
+    set_up(&rig, &log);
+    watch_all(&log, 0, 0);
+    spec.start_revision = rig_put(&rig, "a", "1");
+    compact(&rig);
+    MUST_OK(watch_create(log.hub, log.stream, &spec, mvcc_store_view(rig.store), &id));
+    watch_hub_leave_store(log.hub);
+    watch_hub_enter_store(log.hub, mvcc_store_pins(rig.store), mvcc_store_view(rig.store), 0);
+    run(&log);
+    assert_int_equal(log.compacted, 0);
+    assert_int_equal(log.events, 2);
+    tear_down(&rig, &log);
+}
+
 /* Each response of the history fills the stream. Watchers that read a long history and one that
  * gets only new events all advance. */
 static void test_history_and_new_events_share_a_full_stream(void **state)
@@ -709,6 +729,7 @@ int main(void)
         cmocka_unit_test(test_ranges_of_all_lengths),
         cmocka_unit_test(test_batches_serve_only_to_catch_up),
         cmocka_unit_test(test_a_lost_previous_value_ends_the_watcher),
+        cmocka_unit_test(test_a_snapshot_spares_a_start_at_the_compacted_revision),
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_another_store)};
     return cmocka_run_group_tests(tests, NULL, NULL);
