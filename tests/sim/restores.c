@@ -174,6 +174,9 @@ void restores_start(struct sim *sim)
 {
     sim->restores = calloc(1, sizeof(*sim->restores));
     CHECK(sim->restores);
+    /* Allows snapshots. A restored log lacks its first entries, and the answer to a heartbeat of an
+     * old term can make a leader go back to those. */
+    sim->plan.release_log = true;
     sim_at(sim, SECOND, EVENT_OPERATOR, 0, 0, NULL);
 }
 
