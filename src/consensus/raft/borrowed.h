@@ -18,6 +18,7 @@
  *     MsgHeartbeatResp         log_term      microseconds in which the sender reaches a quorum
  *     MsgHeartbeatResp         commit        the sender was rolled back, and needs entries from here
  *     MsgAppResp               commit        it consents to the entries up to here (rollback.c)
+ *     a rejecting MsgAppResp   vote          1: it prefers a snapshot to inherited entries
  *     a refused (pre-)vote     index         1: it consents to the candidate
  *     MsgTimeoutNow            reject        an operator has chosen the receiver
  *     MsgHeartbeat(Resp)       reject_hint   must stay 0: an earlier release takes it as a pause
@@ -165,6 +166,16 @@ static inline uint64_t raft_append_answer_consent(const struct raft_message *m)
 static inline void raft_append_answer_set_consent(struct raft_message *m, uint64_t index)
 {
     m->commit = index;
+}
+
+static inline bool raft_append_answer_prefers_snapshot(const struct raft_message *m)
+{
+    return m->vote == 1;
+}
+
+static inline void raft_append_answer_set_prefers_snapshot(struct raft_message *m, bool prefers)
+{
+    m->vote = prefers;
 }
 
 static inline bool raft_vote_answer_consents(const struct raft_message *m)

@@ -41,12 +41,13 @@ struct raft_progress {
     bool recent_active;     /* heard from since the last quorum check */
     bool was_active;        /* heard from in the period before that */
     bool flow_paused;
-    bool probe_out;      /* a probe with entries was sent, and nothing has come back */
-    bool unfit;          /* its last heartbeat answer asked not to be handed the leadership */
-    bool no_room;        /* its last heartbeat answer reported a full disk */
-    bool renews;         /* see raft_renew_peer; until its snapshot has arrived */
-    bool is_rolled_back; /* by its last heartbeat answer */
-    bool has_consented;  /* to an entry, over its present connection */
+    bool probe_out;        /* a probe with entries was sent, and nothing has come back */
+    bool unfit;            /* its last heartbeat answer asked not to be handed the leadership */
+    bool no_room;          /* its last heartbeat answer reported a full disk */
+    bool renews;           /* see raft_renew_peer; until its snapshot has arrived */
+    bool is_rolled_back;   /* by its last heartbeat answer */
+    bool has_consented;    /* to an entry, over its present connection */
+    bool prefers_snapshot; /* by its last rejection; see raft_config */
     bool is_learner;
     bool append_due;       /* group_appends: to be sent with the next ready */
     bool append_due_empty; /* even without entries */

@@ -109,6 +109,11 @@ struct raft_config {
     /* The heartbeats that confirm reads leave out learners, whose answers count for nothing.
      * Otherwise each read replica would make the reads at all others cost more. */
     bool reads_ask_voters;
+    /* Another program has applied the entries up to this index, and this member has inherited the
+     * result; 0: none. A replay of them may reach another state. So as the leader, this member
+     * sends a snapshot in their place to each member that has set prefers_snapshot. */
+    uint64_t inherited_index;
+    bool prefers_snapshot;
     uint64_t seed; /* of the randomized election timeouts; differs between members */
     /* Receives log lines; may be NULL. text is valid during the call. */
     void (*trace)(void *ctx, enum raft_trace_level level, const char *text);

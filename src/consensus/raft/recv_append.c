@@ -36,12 +36,14 @@ static void reject_append(struct raft *self, const struct raft_message *m)
     raft_log_find_conflict(&self->log, m->index < last ? m->index : last, m->log_term, &hint,
                            &hint_term);
     CHECK(hint <= m->index); /* or the leader would never get back to where the logs meet */
-    raft_send(self, (struct raft_message){.type = RAFT_MSG_APP_RESP,
-                                          .to = m->from,
-                                          .index = m->index,
-                                          .reject = true,
-                                          .reject_hint = hint,
-                                          .log_term = hint_term});
+    struct raft_message answer = {.type = RAFT_MSG_APP_RESP,
+                                  .to = m->from,
+                                  .index = m->index,
+                                  .reject = true,
+                                  .reject_hint = hint,
+                                  .log_term = hint_term};
+    raft_append_answer_set_prefers_snapshot(&answer, self->config.prefers_snapshot);
+    raft_send(self, answer);
 }
 
 /* True if the answer would only repeat what this leader has been told already. */

@@ -106,6 +106,12 @@ static bool is_left_out(const struct raft *self, const struct raft_progress *pee
     return peer->no_room && raft_quorum_has_room(self, false);
 }
 
+static bool next_is_withheld(const struct raft *self, const struct raft_progress *peer)
+{
+    return (peer->next == 1 && self->first_entry_withheld) ||
+           (peer->prefers_snapshot && peer->next <= self->config.inherited_index);
+}
+
 static bool is_at_hand(const struct raft *self, uint64_t index)
 {
     const struct raft_storage *storage = &self->log.storage;
@@ -126,8 +132,7 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
     CHECK(peer->match < peer->next); /* I2 */
     uint64_t before = peer->next - 1;
     uint64_t before_term;
-    if ((before == 0 && self->first_entry_withheld) ||
-        !err_ok(raft_log_term(&self->log, before, &before_term)))
+    if (next_is_withheld(self, peer) || !err_ok(raft_log_term(&self->log, before, &before_term)))
         return send_snapshot(self, peer);
 
     const struct raft_entry *entries = NULL;
@@ -305,6 +310,7 @@ static err append_rejected(struct raft *self, struct raft_progress *peer,
         uint64_t term;
         raft_log_find_conflict(&self->log, hint, m->log_term, &hint, &term);
     }
+    peer->prefers_snapshot = raft_append_answer_prefers_snapshot(m);
     if (!raft_progress_decrease(peer, m->index, hint))
         return OK;
     if (peer->state == RAFT_REPLICATE)

@@ -67,6 +67,10 @@ static err raft_start(struct replica *self, const struct replica_config *config)
         .commit_in_votes = !BUG(votes_without_commit),
         .term_in_reads = true,
         .reads_ask_voters = !BUG(learner_confirms_reads),
+        /* etcd's releases apply some entries by other rules than ours. A member that has etcd's
+         * own store and merely lags keeps that store, and with it its way back to etcd. */
+        .inherited_index = config->release_log ? config->start.base_index : 0,
+        .prefers_snapshot = config->start.base_index == 0,
         .seed = config->seed,
         .trace = config->trace ? trace_line : NULL,
         .trace_ctx = self,

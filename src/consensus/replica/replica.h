@@ -54,6 +54,7 @@ struct replica_start {
     struct history history;  /* as it was stored */
     bool began_empty;        /* the data is known not to come from a restore */
     uint64_t skip_until;     /* entries up to here are in the store already (an import); else 0 */
+    uint64_t base_index;     /* at which the store was imported or received; 0: it began empty */
     uint64_t snapshot_index; /* the log begins behind it: first = snapshot_index + 1 */
     uint64_t snapshot_term;
     uint64_t last_index;     /* of the log; snapshot_index where it is empty */

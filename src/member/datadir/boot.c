@@ -196,6 +196,7 @@ err boot_fill_start(struct boot *self, const char **ret_reason)
     const struct wal_log_recovery *log = &self->log_recovery;
     struct replica_start *start = &self->start;
     start->space = mvcc_store_space(self->store.mvcc);
+    start->base_index = self->store_index;
     start->last_index = log->last_index;
     start->recorded_index = log->snapshot.index;
     start->snapshot_index = log->first_index - 1;
