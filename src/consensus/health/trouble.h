@@ -35,12 +35,13 @@ enum trouble {
     TROUBLE_HALTED = 1 << 17,        /* it applies nothing until it has a new store */
     TROUBLE_LACKS_USERS = 1 << 18,
     TROUBLE_STOPPING = 1 << 19,
-    TROUBLE_OVERLOADED = 1 << 20,   /* it refuses writes that would wait too long */
-    TROUBLE_ROLLED_BACK = 1 << 21,  /* replica/rollback.h; it reports this to its peers */
-    TROUBLE_OTHER_CALLER = 1 << 22, /* replica_sees_split_brain */
-    TROUBLE_FENCED = 1 << 23,       /* replica_is_fenced */
+    TROUBLE_OVERLOADED = 1 << 20,     /* it refuses writes that would wait too long */
+    TROUBLE_ROLLED_BACK = 1 << 21,    /* replica/rollback.h; it reports this to its peers */
+    TROUBLE_OTHER_CALLER = 1 << 22,   /* replica_sees_split_brain */
+    TROUBLE_FENCED = 1 << 23,         /* replica_is_fenced */
+    TROUBLE_WRITES_DROPPED = 1 << 24, /* rule 5 of replica/auth_peers.h; it reports this too */
 };
-#define TROUBLE_COUNT 24
+#define TROUBLE_COUNT 25
 /* A member that lacks more is behind, as in packaging/monitoring/alerts.yml. */
 #define TROUBLE_LAG_ENTRIES 1000
 

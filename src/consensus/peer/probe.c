@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "peer/statistics.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #define CLOCK_DIFFERENCE_NS_MAX INT64_C(1000000000)
@@ -112,6 +113,9 @@ static void read_version(struct probe *self, struct probe_report *report)
     report->auth = auth_report_read(peer_conn_header(self->conn, AUTH_REPORT_HEADER),
                                     peer_conn_header(self->conn, "X-Server-Version"));
     report->auth.version = version;
+    report->auth.grants_any_range =
+        report->auth.kind == AUTH_PEER_ETCD &&
+        strverscmp(result.server_version, version.minor < 5 ? "3.4.25" : "3.5.8") < 0;
 }
 
 static void deliver(struct probe *self, const struct probe_report *report)

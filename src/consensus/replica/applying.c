@@ -229,6 +229,7 @@ static void normal_entry_finish(struct replica *self, const struct raft_entry *e
             proposals_answer(self, pending, result);
     }
     entry_finish(self, entry);
+    auth_peers_applied(self, self->applying.entry_id, result->error);
 }
 
 static void slice_begin(const struct replica *self, struct revlog_slice *slice,

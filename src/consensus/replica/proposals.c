@@ -81,6 +81,8 @@ static struct pending *pending_new(struct replica *self, const struct replica_pr
     err refused = OK;
     if (decline_is_due(self) && decline_may(self, token))
         refused = ERR_DECLINED;
+    else if (token != TOKEN_NONE && auth_peers_refuse(self, from->data))
+        refused = ERR_AUTH_REVISION_BEHIND;
     else if (backlog_refuses(self, from))
         refused = ERR_REQUEST_TOO_MANY_REQUESTS;
     else if (map_get(&self->proposals.pending, request_id))
@@ -453,6 +455,11 @@ void proposals_answer(struct replica *self, struct pending *p, const struct stat
 {
     flow_answered(&self->proposals.flow, &p->write, self->now_ms);
     self->proposals.has_new_room = flow_holds_any(&self->proposals.flow);
+    if (p->kind == PENDING_ENTRY && auth_peers_refuse(self, p->data)) {
+        publish_error(self, p->token, REPLY_RESULT, ERR_AUTH_REVISION_BEHIND);
+        pending_free(self, p);
+        return;
+    }
     if (p->until_swept && err_ok(result->error) && !mvcc_store_is_swept(state_store(self->state))) {
         p->compact_revision = mvcc_store_compact_revision(state_store(self->state));
         p->swept = *result;

@@ -197,6 +197,7 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     }
     judge_start(self, config);
     own_history_init(self, config);
+    auth_peers_init(self, config);
     disk_recall_alarms(self);
     if (config->start.is_rolled_back && !BUG(rollback_forgotten))
         rollback_begin(self, 0);

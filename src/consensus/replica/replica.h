@@ -61,6 +61,7 @@ struct replica_start {
     uint64_t recorded_index; /* of the log's newest snapshot record */
     bool lacks_store;        /* the state is empty, and not that of applied_index (renewal.h) */
     bool is_rolled_back;     /* VERDICT_ROLLED_BACK was recorded, and still holds */
+    struct member_ids peers_ahead; /* replica_peers_ahead, as they were stored */
     struct mvcc_space space;
     const struct raft_entry *entries; /* the newest ones, ascending, ending at last_index; */
     size_t entry_count;               /* referenced by the replica */
@@ -98,6 +99,7 @@ struct replica_config {
     bool decline_without_leader; /* --decline-without-leader */
     enum learner_role learner_role;
     bool auto_repair; /* --auto-repair is not off (renewal.h) */
+    bool uses_jwt;    /* --auth-token */
     bool release_log; /* release old entries; the caller must then send effects.snapshots */
     /* Above this size old entries are kept only for a follower that makes progress, and a snapshot
      * record comes sooner; 0: 512 MiB. */

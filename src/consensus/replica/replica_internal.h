@@ -79,9 +79,7 @@ struct replica {
     struct epoch *epoch;
     struct raft *raft;
     struct state *state;
-    struct auth_standing auth_standing; /* read it through auth_peers_standing */
-    /* The revision of users, and the applied index at which auth_peers_update first saw it. */
-    uint64_t auth_revision, auth_revision_index;
+    struct auth_peers auth;
     struct tail *tail;
     struct log_cache log;
 

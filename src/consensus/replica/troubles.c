@@ -17,6 +17,7 @@ static unsigned by_alarms(const struct replica *self, uint64_t id)
 
 unsigned troubles_own(const struct replica *self)
 {
+    const struct auth_standing users = auth_peers_standing(self);
     bool is_damaged = self->renewal.files != FILES_SOUND;
     bool repairs = self->settings.auto_repair && !BUG(damaged_leader_stays);
     return by_alarms(self, self->member_id) | when(disk_is_full(self), TROUBLE_DISK_FULL) |
@@ -28,7 +29,8 @@ unsigned troubles_own(const struct replica *self)
            when(is_damaged && repairs, TROUBLE_AWAITS_REPAIR) |
            when(self->renewal.halted_ms != 0, TROUBLE_HALTED) |
            when(self->leader == RAFT_NONE || barriers_is_behind(self), TROUBLE_BEHIND) |
-           when(auth_peers_standing(self).differs, TROUBLE_LACKS_USERS) |
+           when(users.differs, TROUBLE_LACKS_USERS) |
+           when(users.refuses_writes, TROUBLE_WRITES_DROPPED) |
            when(flow_is_overloaded(&self->proposals.flow, self->now_ms), TROUBLE_OVERLOADED) |
            when(replica_is_rolled_back(self), TROUBLE_ROLLED_BACK) |
            when(replica_sees_split_brain(self), TROUBLE_OTHER_CALLER) |

@@ -238,6 +238,8 @@ void lineage_settle(struct boot *self, const struct boot_config *config)
     if (err_is(e, ERR_CORRUPT))
         LOGW("the store's origin file is corrupt; rewriting it", LOG_STR("dir", dir),
              LOG_PROBLEM("repaired"));
+    /* Without this file, the member learns them anew. */
+    (void)store_peers_ahead_read(config->fs, dir, self->log_id, &self->start.peers_ahead).code;
     self->origin = mark.origin.revision ? mark.origin : origin_by_files(self);
     self->start.began_empty =
         self->origin.revision && !origins_differ(self->origin, origin_empty());

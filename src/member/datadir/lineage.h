@@ -26,5 +26,6 @@ MUST err lineage_check_mark(struct boot *self, const struct boot_config *config,
 /* After boot_load, before a takeover, for which it sets self->origin. Changes nothing. */
 MUST err lineage_check_contents(struct boot *self, const struct boot_config *config,
                                 const char **ret_reason);
-/* Once the store is chosen: sets self->origin, and marks the store if that adds anything. */
+/* Once the store is chosen: sets self->origin and self->start.peers_ahead, and marks the store if
+ * that adds anything. */
 void lineage_settle(struct boot *self, const struct boot_config *config);

@@ -51,12 +51,19 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
             LOG_UINT("auth-revision", view->auth.revision),
             LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody),
             LOG_PROBLEM("users-differ"));
+    if (view->auth_standing.refuses_writes && !self->said_refuses)
+        LOGE(
+            "refusing writes, because most members have a higher auth revision and would drop "
+            "them; save a snapshot of this member, and replace it while a Coracle member of the "
+            "majority leads: see docs/deploying/mixed-authentication.md",
+            LOG_UINT("auth-revision", view->auth.revision), LOG_PROBLEM("users-differ"));
     if (view->auth.disputed_index && !self->said_disputed)
         LOGW(
             "refused an entry that older releases of etcd apply; if this cluster has or had such a "
             "member, their data differ: see docs/deploying/mixed-authentication.md",
             LOG_UINT("entry-index", view->auth.disputed_index), LOG_PROBLEM("users-differ"));
     self->said_disputed = view->auth.disputed_index != 0;
+    self->said_refuses = view->auth_standing.refuses_writes;
     self->said_enabled = view->auth.enabled;
     self->said_differs = view->auth_standing.differs;
 }

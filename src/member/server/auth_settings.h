@@ -9,7 +9,7 @@
 struct auth_settings {
     struct identity_config identity;
     struct jwt *jwt;
-    bool said_enabled, said_differs, said_disputed;
+    bool said_enabled, said_differs, said_refuses, said_disputed;
 };
 
 /* Reads the key files. Fails: ERR_SYNTAX, with *ret_reason (in the arena) for the operator. */

@@ -8,7 +8,12 @@
 static void write_file(struct io_job *job)
 {
     struct history_writer *self = LIST_ENTRY(job, struct history_writer, job);
-    self->error = store_history_write(self->fs, self->store_dir, self->log_id, &self->writing);
+    self->error =
+        store_history_write(self->fs, self->store_dir, self->log_id, &self->writing.history);
+    self->had_peers_ahead |= self->writing.peers_ahead.count > 0;
+    if (err_ok(self->error) && self->had_peers_ahead)
+        self->error = store_peers_ahead_write(self->fs, self->store_dir, self->log_id,
+                                              &self->writing.peers_ahead);
 }
 
 static void post_if_due(struct history_writer *self)
@@ -49,17 +54,19 @@ void history_writer_start(struct history_writer *self, struct boot *boot,
                                     .fs = config->fs,
                                     .store_dir = boot_store_dir(boot, boot->store_index),
                                     .log_id = boot->log_id,
-                                    .newest = boot->start.history};
+                                    .newest.history = boot->start.history,
+                                    .had_peers_ahead = boot->start.peers_ahead.count > 0};
 }
 
 void history_writer_view_changed(struct history_writer *self, const struct replica *replica)
 {
     const struct replica_view *view = replica_view_get(replica);
     if (view->history_version != self->version) {
-        if (view->history_id != self->newest.id)
+        if (view->history_id != self->newest.history.id)
             LOGI("learned the ID of this history", LOG_HEX("history-id", view->history_id));
         self->version = view->history_version;
-        self->newest = *replica_history(replica);
+        self->newest =
+            (struct history_facts){*replica_history(replica), *replica_peers_ahead(replica)};
         self->is_due = true;
     }
     post_if_due(self);

@@ -4,6 +4,7 @@
 #include "base/etcd_version.h"
 #include "base/units.h"
 #include "config/config.h"
+#include "credentials/token_options.h"
 #include "peer/chart.h"
 
 #define MIN_CLUSTER_VERSION     "3.0.0"
@@ -37,6 +38,14 @@ static unsigned founder_wait_ms(const struct config *config)
     return 0;
 }
 
+static bool uses_jwt(const struct config *config)
+{
+    AUTO(buf_done) struct buf why = {0};
+    struct token_options options;
+    return err_ok(token_options_parse(config->auth_token, &why, &options)) &&
+           options.kind == TOKEN_KIND_JWT;
+}
+
 static struct replica_config replica_of(const struct config *config, struct arena *arena)
 {
     return (struct replica_config){
@@ -57,6 +66,7 @@ static struct replica_config replica_of(const struct config *config, struct aren
         .auto_repair = config_auto_repair(config) != AUTO_REPAIR_OFF,
         .snapshot_entries = (unsigned)config->snapshot_count,
         .kept_entries = (unsigned)config->snapshot_catchup_entries,
+        .uses_jwt = uses_jwt(config),
         .release_log = true,
         .lease_checkpoints = config->feature_gates.on[GATE_LeaseCheckpoint],
         .renewals_await_apply = !config->feature_gates.on[GATE_FastLeaseKeepAlive],

@@ -48,7 +48,7 @@ static const struct row {
     {"behind", WARNING, "health", "Read its log." ASK_FIRST, TROUBLE_BEHIND,
      TROUBLE_STOPPING | TROUBLE_UNREPORTED},
     {"users-differ", CRITICAL, "health", "See docs/deploying/mixed-authentication.md.",
-     TROUBLE_LACKS_USERS},
+     TROUBLE_WRITES_DROPPED, TROUBLE_LACKS_USERS},
     {"overload", WARNING, "health", "`etcdctl top` at this member names the busiest clients.",
      TROUBLE_OVERLOADED},
     {"no-space", CRITICAL, "alarm",

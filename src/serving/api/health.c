@@ -196,6 +196,8 @@ static void health_run(struct request *request, const struct health *self)
         health_answer(request, err_text(ERR_AUTH_STATE_INCOMPLETE));
     else if (self->serializable)
         health_answer(request, ""); /* a probe of liveness: a restart does not mend a value */
+    else if (view->auth_standing.refuses_writes)
+        health_answer(request, err_text(ERR_AUTH_REVISION_BEHIND));
     else if (is_damaged(view) && !excluded(self, "CORRUPT"))
         health_answer(request, err_text(ERR_CORRUPT));
     else if (replica_view_awaits_promotion(view))
@@ -221,6 +223,8 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
     case CHECK_LINEARIZABLE:
         if (view->auth_standing.serves_nobody)
             return err_text(ERR_AUTH_STATE_INCOMPLETE);
+        if (view->auth_standing.refuses_writes)
+            return err_text(ERR_AUTH_REVISION_BEHIND);
         return sickness_of(view) ? sickness_of(view) : read_failure;
     case CHECK_LEARNER:
         return replica_view_awaits_promotion(view) ? "not supported for learner" : NULL;

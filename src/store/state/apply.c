@@ -21,6 +21,7 @@ uint64_t state_begin(struct state *self, struct bytes data)
     self->result = (struct state_result){0};
     self->request = NULL;
     self->v2 = NULL;
+    self->auth.authorship = (struct state_authorship){.own_revision = self->auth.revision};
     self->started = false;
     self->over_quota = false;
     self->in_progress = true;
@@ -269,8 +270,10 @@ static bool run_members(struct state *self, const Etcdserverpb__InternalRaftRequ
 
 static void note_author(struct state *self, const Etcdserverpb__RequestHeader *header)
 {
-    if (header && header->auth_revision > self->auth.revision &&
-        header->auth_revision != AUTH_REVISION_ANY &&
+    if (!header || header->auth_revision == AUTH_REVISION_ANY)
+        return;
+    self->auth.authorship.revision = header->auth_revision;
+    if (header->auth_revision > self->auth.revision &&
         !shared_table_find(shared_table_root(self->auth.index.users), BYTES_LIT(AUTH_ROOT)))
         self->auth.missed_users = true;
 }

@@ -467,7 +467,8 @@ static err role_grant(struct state *self,
     if (!request->perm)
         return ERR_PERMISSION_NOT_GIVEN;
     if (!auth_permission_is_valid(request->perm)) {
-        state_note_refused_grant(self);
+        if (role_exists(self, request->name))
+            state_note_refused_grant(self);
         return ERR_INVALID_AUTH_MGMT;
     }
     TRY(role_find(self, request->name, &role));

@@ -46,3 +46,9 @@ static inline uint64_t request_id_next(uint64_t id)
     const uint64_t low = (UINT64_C(1) << 48) - 1;
     return (id & ~low) | ((id + 1) & low);
 }
+
+/* As in etcd, a request's ID begins with the low 16 bits of its member's. */
+static inline bool request_id_fits_member(uint64_t id, uint64_t member_id)
+{
+    return id >> 48 == (uint16_t)member_id;
+}

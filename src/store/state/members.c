@@ -398,3 +398,8 @@ bool membership_is_too_new(const struct membership *self)
     return cluster_version_is_too_new(self->downgrade_to.major ? self->downgrade_to
                                                                : self->version);
 }
+
+bool member_ids_equal(const struct member_ids *a, const struct member_ids *b)
+{
+    return a->count == b->count && memcmp(a->items, b->items, a->count * sizeof(a->items[0])) == 0;
+}

@@ -153,3 +153,11 @@ static inline bool cluster_version_is_before_3_4(struct cluster_version self)
     return cluster_version_is_decided(self) &&
            cluster_version_compare(self, (struct cluster_version){3, 4}) < 0;
 }
+
+/* Some members, in the order of their membership. */
+struct member_ids {
+    size_t count;
+    uint64_t items[MEMBERS_MAX];
+};
+
+bool member_ids_equal(const struct member_ids *a, const struct member_ids *b);

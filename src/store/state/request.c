@@ -176,6 +176,11 @@ bool request_is_lease_revoke(struct bytes data)
     return data.len && data.data[0] == (FIELD_LEASE_REVOKE << 3 | WIRE_BYTES);
 }
 
+bool request_changes_keys_or_leases(struct bytes data)
+{
+    return data.len && data.data[0] >> 3 >= FIELD_PUT && data.data[0] >> 3 <= FIELD_LEASE_REVOKE;
+}
+
 /* Encoders write fields in ascending order, so the search ends at the first larger number. */
 static struct bytes first_field(struct bytes message, uint32_t number)
 {

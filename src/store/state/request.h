@@ -60,7 +60,9 @@ struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
 
 /* For entry data with its fields in ascending order, as members encode it. */
 bool request_is_lease_revoke(struct bytes data);
-/* The ID in such a revoke; 0 if it has none. */
+/* Likewise: a put, deletion, transaction or compaction, or the grant or revocation of a lease. */
+bool request_changes_keys_or_leases(struct bytes data);
+/* The ID in a revoke; 0 if it has none. */
 int64_t request_revoked_lease(struct bytes data);
 
 /* The key of a Put or a DeleteRange, or of a transaction's first comparison, lent out of the

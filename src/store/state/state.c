@@ -146,6 +146,11 @@ struct auth_view state_auth(const struct state *self)
     return self->auth.published;
 }
 
+struct state_authorship state_authorship_of(const struct state *self)
+{
+    return self->auth.authorship;
+}
+
 bool state_has_missed_users(const struct state *self)
 {
     return self->auth.missed_users;

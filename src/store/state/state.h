@@ -176,6 +176,14 @@ const struct alarms *state_alarms(const struct state *self);
 bool state_alarm_is_raised(const struct state *self, enum alarm_type type);
 /* Users, roles and tokens as of the last publish. What it points to lives like the view. */
 struct auth_view state_auth(const struct state *self);
+/* The same with all changes so far, published or not. It is valid until the next entry runs. */
+struct auth_view state_auth_now(const struct state *self);
+/* Revisions of users, for the entry that ran last. */
+struct state_authorship {
+    uint64_t revision;     /* at which the proposer identified its caller; 0: it names none */
+    uint64_t own_revision; /* just before the entry */
+};
+struct state_authorship state_authorship_of(const struct state *self);
 /* True once an entry has come from a user at a revision that this state has not reached, while it
  * lacks even the user root. A release that skipped the Auth service has written this store. */
 bool state_has_missed_users(const struct state *self);

@@ -24,6 +24,7 @@ struct state_hashing {
 struct state_auth {
     struct state_auth_config config;
     bool enabled;
+    struct state_authorship authorship;
     bool missed_users; /* see state_has_missed_users */
     uint64_t revision;
     uint64_t disabled_index;
@@ -81,8 +82,6 @@ MUST err state_load_members(struct state *self);
 
 /* --- what every operation asks and says (entry.c) ----------------------------------------- */
 
-/* Users and roles with all changes so far, published or not. */
-struct auth_view state_auth_now(const struct state *self);
 /* The check before any write: fails if an alarm forbids it, CORRUPT first. */
 MUST err state_check_alarms(const struct state *self, int64_t cost);
 /* Judges the author of the entry in progress. Fails: as auth_decide. */

@@ -10,6 +10,7 @@
 
 #define ORIGIN_NAME  "origin"
 #define HISTORY_NAME "history"
+#define AHEAD_NAME   "peers-ahead"
 #define ID_DIGITS    16
 #define CRC_BYTES    10 /* a space, 8 digits, a newline */
 #define LINE_BYTES   (ID_DIGITS + 1 + HISTORY_TEXT_BYTES + CRC_BYTES + 1)
@@ -79,4 +80,34 @@ err store_history_write(const struct io_fs *fs, const char *store_dir, uint64_t 
 err store_history_remove(const struct io_fs *fs, const char *store_dir)
 {
     return marker_remove(fs, store_dir, HISTORY_NAME);
+}
+
+_Static_assert((ID_DIGITS + 1) * MEMBERS_MAX < HISTORY_TEXT_BYTES, "all members fit in a line");
+
+err store_peers_ahead_read(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                           struct member_ids *ret_peers)
+{
+    struct line line;
+    struct member_ids peers = {0};
+    TRY(line_read(&line, fs, store_dir, AHEAD_NAME));
+    if (line.log_id != log_id)
+        return ERR_MISMATCH;
+    for (struct bytes rest = line.text; rest.len; rest = bytes_skip(rest, ID_DIGITS + 1))
+        if (rest.len <= ID_DIGITS || peers.count == MEMBERS_MAX ||
+            id_parse(bytes_of(rest.data, ID_DIGITS), &peers.items[peers.count++]).code)
+            return ERR_CORRUPT;
+    *ret_peers = peers;
+    return OK;
+}
+
+err store_peers_ahead_write(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                            const struct member_ids *peers)
+{
+    char text[HISTORY_TEXT_BYTES], line[LINE_BYTES];
+    if (!peers->count)
+        return marker_remove(fs, store_dir, AHEAD_NAME);
+    for (size_t i = 0; i < peers->count; i++)
+        (void)snprintf(text + i * (ID_DIGITS + 1), ID_DIGITS + 2, "%016" PRIx64 ",",
+                       peers->items[i]);
+    return marker_write(fs, store_dir, AHEAD_NAME, line_of(log_id, bytes_str(text), line));
 }

@@ -1,15 +1,17 @@
-/* Two files in a store's directory say which log the store belongs to, what its data began with,
- * and which history it holds. Each is one line of hex numbers. A release that does not know a file
- * ignores it, and removes it with the store.
+/* Files in a store's directory say which log the store belongs to, what its data began with, which
+ * history it holds, and which peers have a higher revision of users. Each is one line of hex
+ * numbers. A release that does not know a file ignores it, and removes it with the store.
  *
- *     origin     LOG-ID REVISION-DIGEST CRC-32C
- *     history    LOG-ID HISTORY CRC-32C
+ *     origin        LOG-ID REVISION-DIGEST CRC-32C
+ *     history       LOG-ID HISTORY CRC-32C
+ *     peers-ahead   LOG-ID {MEMBER-ID,} CRC-32C       absent if there are none
  *
  * Thread: any.  Owns: nothing. */
 #pragma once
 
 #include "io/file.h"
 #include "state/history.h"
+#include "state/members.h"
 #include "state/origin.h"
 
 struct store_mark {
@@ -30,3 +32,9 @@ MUST err store_history_read(const struct io_fs *fs, const char *store_dir, uint6
 MUST err store_history_write(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
                              const struct history *history);
 MUST err store_history_remove(const struct io_fs *fs, const char *store_dir);
+
+/* These two fail like those of the history. */
+MUST err store_peers_ahead_read(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                                struct member_ids *ret_peers);
+MUST err store_peers_ahead_write(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                                 const struct member_ids *peers);

@@ -12,9 +12,10 @@
 
 static char store_dir[] = "/tmp/coracle-history-XXXXXX";
 static const struct history history = {.id = 77, .id_index = 3, .index = 5, .term = 2};
+static const struct member_ids ahead = {2, {0x1f, UINT64_MAX}};
 static atomic_uint renames;
 
-/* These three stand in for the replica and the start, which the test does not link. */
+/* These stand in for the replica and the start, which the test does not link. */
 
 const struct replica_view *replica_view_get(const struct replica *self)
 {
@@ -25,6 +26,11 @@ const struct replica_view *replica_view_get(const struct replica *self)
 const struct history *replica_history(const struct replica *self)
 {
     return &history;
+}
+
+const struct member_ids *replica_peers_ahead(const struct replica *self)
+{
+    return &ahead;
 }
 
 const char *boot_store_dir(struct boot *self, uint64_t index)
@@ -63,6 +69,10 @@ static void a_failed_write_is_repeated(void **state)
     struct history stored = {0};
     assert_ok(store_history_read(&fs, store_dir, boot.log_id, &stored));
     assert_int_equal(stored.id, history.id);
+    struct member_ids peers = {0};
+    assert_ok(store_peers_ahead_read(&fs, store_dir, boot.log_id, &peers));
+    assert_true(member_ids_equal(&peers, &ahead));
+    assert_ok(store_peers_ahead_write(&fs, store_dir, boot.log_id, &(struct member_ids){0}));
     assert_ok(store_history_remove(&fs, store_dir));
     assert_int_equal(rmdir(store_dir), 0);
 }
