@@ -43,7 +43,7 @@ class Past(MovingCluster):
 
     def await_joined(self, member):
         """Old etcd that learns of authentication from a snapshot accepts no token until it restarts."""
-        if not member.call("kv/range", "invalid auth token", key=b64("k")):
+        if not member.call("kv/range", "invalid auth token" if member.theirs else None, key=b64("k")):
             member.stop()
             member.start().revision()
 
@@ -65,6 +65,24 @@ class Past(MovingCluster):
         self.members[0].call("auth/disable")
         for member in self.members:
             member.token = None
+
+    def raise_users_revision(self, member):
+        """As a restart of etcd 3.3.11 does after a grant."""
+        member.revision()
+        revision, db = self.users_revision(member), Path(member.dir, "member/snap/db")
+        member.stop()
+        old, new = (b"authRevision" + n.to_bytes(8, "big") for n in (revision, revision + 1))
+        db.write_bytes(db.read_bytes().replace(old, new))
+        member.start().revision()
+
+    def replace(self, member, program):
+        """Returns the new member. Only a lone member stays until its successor has joined."""
+        if len(self.members) > 1:
+            self.remove(member)
+        new = self.add(program)
+        if member in self.members:
+            self.remove(member)
+        return new
 
     def etcdctl(self):
         return self.theirs + "ctl" if self.minor == "3.3" else debian_etcdctl()

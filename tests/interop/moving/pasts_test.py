@@ -2,7 +2,8 @@
 
 Each seed gives a real etcd a past (pasts.py); the seed modulo 8 picks the version. Then the cluster moves, one member
 at a time, under a writer. Every caller must see and be allowed exactly what it was before, and no acknowledged write
-may be lost. If etcd's own members have come to differ, the preflight must refuse instead."""
+may be lost. That must also hold at a member that then replaces one of them. If etcd's own members have come to differ,
+the preflight must refuse instead."""
 import contextlib
 import itertools
 import random
@@ -95,6 +96,13 @@ def live(args, seed):
             check_equal(state, cluster.state(member))
             writer.check(member)
         check_equal(allowed, rights())
+        cluster.facts(0)
+        witness = cluster.replace(rng.choice(cluster.members), cluster.ours)
+        check_equal(states[0] | {"members": None}, cluster.state(witness) | {"members": None})
+        check_equal(allowed, rights())
+        writer.check(witness)
+        if not states[0]["alarms"]:
+            witness.put("x")
         cluster.facts(0)
         return "moved"
 

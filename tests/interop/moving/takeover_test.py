@@ -111,16 +111,6 @@ def forced_from_a_backup(args):
             assert len(member.v2_nodes()) == 35
 
 
-def raise_users_revision(cluster, member):
-    """As a restart of etcd 3.3.11 does after a grant."""
-    member.revision()
-    revision, db = cluster.users_revision(member), Path(member.dir, "member/snap/db")
-    member.stop()
-    old, new = (b"authRevision" + n.to_bytes(8, "big") for n in (revision, revision + 1))
-    db.write_bytes(db.read_bytes().replace(old, new))
-    member.start().revision()
-
-
 def one_member_is_wrong(args):
     with Past(args, args.version, 3) as cluster:
         good, other, wrong = cluster.members
@@ -128,7 +118,7 @@ def one_member_is_wrong(args):
         good.put("j")
         report = cluster.preflight(good)
         assert not report.of("fail", "unknown"), report
-        raise_users_revision(cluster, wrong)
+        cluster.raise_users_revision(wrong)
         report = cluster.preflight(good)
         assert report.has("fail", "diverged", "revision of users"), report
         good.put("k")
