@@ -70,7 +70,6 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/print_watch.c',
   'etcdctl/session.c',
   'etcdctl/snapshot_folder.c',
-  'etcdctl/snapshot_lineage.c',
   'etcdctl/txn_text.c',
   'etcdctl/undelete_history.c',
   'etcdctl/undelete_keys.c',

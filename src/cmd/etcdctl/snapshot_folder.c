@@ -1,7 +1,7 @@
 #include "etcdctl/snapshot_folder.h"
 
-#include "etcdctl/snapshot_lineage.h"
 #include "io/file.h"
+#include "offline/snapshot_lineage.h"
 #include "tool/ctl.h"
 #include "tool/progress.h"
 

@@ -9,6 +9,7 @@ offline_src = files(
   'rewrite.c',
   'salvage.c',
   'snapshot_file.c',
+  'snapshot_lineage.c',
   'store_dump.c',
 )
 offline_lib = static_library('offline', offline_src, dependencies: offline_deps + [offline_inc])

@@ -1,4 +1,4 @@
-#include "etcdctl/snapshot_lineage.h"
+#include "offline/snapshot_lineage.h"
 
 #include "revlog/revision_key.h"
 #include "state/snapshot_load.h"
