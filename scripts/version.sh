@@ -2,6 +2,7 @@
 # Prints the version of these sources. A commit that changes the file VERSION, and nothing else, is
 # that release: 1.2.0. Twelve commits later it is 1.2.0+12.g1a2b3c4, which dpkg and rpm sort between
 # 1.2.0 and 1.2.1. A shallow clone, and a copy without git, cannot count and say 0 commits.
+# Uncommitted changes of tracked files add .dirty, which sorts between that commit and the next.
 set -eu
 cd "$(dirname "$0")/.."
 release=$(cat VERSION)
@@ -14,14 +15,18 @@ if [ ! -e .git ] || ! head=$(git rev-parse --verify HEAD 2>/dev/null); then
     esac
     exit
 fi
+# Without the option git rewrites its index, and a commit during a build could find it locked.
+changes=$(git --no-optional-locks status --porcelain --untracked-files=no)
+# An uncommitted VERSION must not outrank the release that it announces.
+release=$(git show HEAD:VERSION 2>/dev/null || cat VERSION)
 raised=$(git rev-list -1 HEAD -- VERSION)
 # Where a clone is cut off, every file seems to have changed.
 if [ -z "$raised" ] || ! git rev-parse --quiet --verify "$raised^" >/dev/null; then
     commits=0
-elif [ "$raised" = "$head" ] && [ "$(git diff-tree -r --name-only HEAD^ HEAD)" = VERSION ]; then
+elif [ -z "$changes" ] && [ "$raised" = "$head" ] && [ "$(git diff-tree -r --name-only HEAD^ HEAD)" = VERSION ]; then
     echo "$release"
     exit
 else
     commits=$(git rev-list --count "$raised..HEAD")
 fi
-printf '%s+%s.g%.7s\n' "$release" "$commits" "$head"
+printf '%s+%s.g%.7s%s\n' "$release" "$commits" "$head" "${changes:+.dirty}"

@@ -106,8 +106,8 @@ def main():
         root = options.root or Path(work) / "root"
         if not root.exists():
             bootstrap(SUITES[options.release], root, "git", "make", "libcmocka-dev")
-        version = run(ROOT / "scripts/version.sh").stdout
         build(root, options.setup)
+        version = run(root / CLONE / "scripts/version.sh").stdout  # that clone lacks our uncommitted changes
         check_cluster(root, version)
         check_again_and_away(root)
         check_another_prefix(root)

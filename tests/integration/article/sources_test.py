@@ -4,6 +4,7 @@ And how they share a build folder.
 
     sources_test.py
 """
+import functools
 import itertools
 import os
 import shutil
@@ -15,16 +16,37 @@ from harness.verdict import skip_part
 from integration.manual.ledger import ROOT
 
 
+def git_in(clone, *args, **environment):
+    return run("git", "-C", clone, "-c", "user.name=Test", "-c", "user.email=test@example.org", *args,
+               environment={"GIT_CONFIG_GLOBAL": "/dev/null"} | environment).stdout.strip()
+
+
+def new_clone(clone, *our_files):
+    """Returns a function that runs git there."""
+    for name in our_files:
+        (clone / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(ROOT / name, clone / name)
+    git_in(clone, "init", "--initial-branch=main")
+    return functools.partial(git_in, clone)
+
+
+def commit_file(clone, name, text="", **environment):
+    (clone / name).write_text(text + "\n")
+    git_in(clone, "add", ".")
+    git_in(clone, "commit", "-m", "a change", **environment)
+    return git_in(clone, "rev-parse", "HEAD")
+
+
+def check_ascending(versions):
+    for earlier, later in itertools.pairwise(versions):
+        run("dpkg", "--compare-versions", earlier, "lt", later)
+        assert run("rpm", "--eval", "%%{lua:print(rpm.vercmp('%s', '%s'))}" % (earlier, later)).stdout == "-1\n"
+
+
 def versions_order_packages(work):
     clone = work / "clone"
-    (clone / "scripts").mkdir(parents=True)
-    for name in "scripts/version.sh", ".gitattributes":
-        shutil.copy(ROOT / name, clone / name)
+    git = new_clone(clone, "scripts/version.sh", ".gitattributes")
     (clone / ".archive-version").write_text("$Format:%s$\n")
-
-    def git(*args):
-        return run("git", "-C", clone, "-c", "user.name=Test", "-c", "user.email=test@example.org", *args,
-                   environment={"GIT_CONFIG_GLOBAL": "/dev/null"}).stdout.strip()
 
     def version(folder=clone):
         return run(folder / "scripts/version.sh").stdout.strip()
@@ -40,14 +62,11 @@ def versions_order_packages(work):
         run("tar", "-C", work, "-xf", work / "archive.tar")
         return version(work / "archive")
 
-    git("init")
     commit("0.1.0")
     versions = ["0.1.0"] + [commit(release) for release in ["0.9.0"] * 12 + ["0.9.1", "0.10.0", "0.10.0"]]
     head = git("rev-parse", "HEAD")[:7]
     assert versions[1] == "0.9.0" and versions[-2:] == ["0.10.0", "0.10.0+1.g" + head], versions
-    for earlier, later in itertools.pairwise(versions):
-        run("dpkg", "--compare-versions", earlier, "lt", later)
-        assert run("rpm", "--eval", "%%{lua:print(rpm.vercmp('%s', '%s'))}" % (earlier, later)).stdout == "-1\n"
+    check_ascending(versions)
     git("clone", "--depth=1", clone.as_uri(), work / "shallow")
     assert version(work / "shallow") == "0.10.0+0.g" + head, "a shallow clone does not pass for the release"
     (clone / "other").touch()
@@ -59,6 +78,37 @@ def versions_order_packages(work):
     assert version() == "0.11.0+0", "nor is a copy of any commit"
     (clone / ".archive-version").write_text("0.11.0\n")
     assert version() == "0.11.0"
+
+
+def versions_of_a_patch_release(work):
+    """From the first edit on its branch to the merge back."""
+    clone, versions = work / "patched", []
+    git = new_clone(clone, "scripts/version.sh")
+
+    def expect(version):
+        versions.append(run(clone / "scripts/version.sh").stdout.strip())
+        assert versions[-1] == version.replace("HEAD", git("rev-parse", "HEAD")[:7]), versions
+
+    commit_file(clone, "code.c")
+    release = commit_file(clone, "VERSION", "1.2.0")
+    commit_file(clone, "feature.c")
+    git("switch", "-c", "patch", release)
+    os.utime(clone / "code.c", (1, 1))
+    (clone / "untracked").touch()
+    expect("1.2.0")
+    (clone / "code.c").write_text("edited")
+    expect("1.2.0+0.gHEAD.dirty")
+    commit_file(clone, "code.c", "fixed")
+    expect("1.2.0+1.gHEAD")
+    (clone / "VERSION").write_text("1.2.1\n")
+    git("add", "VERSION")
+    expect("1.2.0+1.gHEAD.dirty")
+    commit_file(clone, "VERSION", "1.2.1")
+    expect("1.2.1")
+    git("switch", "main")
+    git("merge", "--no-edit", "patch")
+    expect("1.2.1+2.gHEAD")
+    check_ascending(versions)
 
 
 def a_strange_system_is_told_what_to_install(work):
@@ -104,6 +154,7 @@ if __name__ == "__main__":
     need("git", "dpkg", "rpm")
     with tempfile.TemporaryDirectory(prefix="coracle-sources-") as folder:
         versions_order_packages(Path(folder))
+        versions_of_a_patch_release(Path(folder))
         a_strange_system_is_told_what_to_install(Path(folder))
         an_unknown_release_is_tried(Path(folder))
         a_package_script_has_its_build_folder_to_itself(Path(folder))
