@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""What the scripts say about a copy of the sources: its version, and what a strange system lacks for a build.
-And how they share a build folder.
+"""What the scripts say about a copy of the sources: its version, its changed files, and what a strange system lacks
+for a build. And how they share a build folder.
 
     sources_test.py
 """
@@ -111,6 +111,24 @@ def versions_of_a_patch_release(work):
     check_ascending(versions)
 
 
+def without_a_base_every_file_has_changed(work):
+    clone, script = work / "pushed", "scripts/gates/changed.sh"
+    git = new_clone(clone, script)
+
+    def changed(base, *options, folder=clone):
+        return run(folder / script, *options, environment={"CORACLE_BASE": base}).stdout.split()
+
+    old = commit_file(clone, "old.c", GIT_COMMITTER_DATE="2020-01-01T00:00:00Z")
+    commit_file(clone, "new.c")
+    assert changed(old) == changed("") == ["new.c"]
+    first_push, forced_push, unrelated = "0" * 40, "1" * 40, git("commit-tree", "-m", "another root", "HEAD^{tree}")
+    for base in first_push, forced_push, unrelated:
+        assert changed(base) == ["new.c", "old.c", script]
+        assert changed(base, "--added") == ["new.c"]
+    git("clone", "--depth=1", clone.as_uri(), work / "cut-off")
+    assert changed("", folder=work / "cut-off") == ["new.c", "old.c", script]
+
+
 def a_strange_system_is_told_what_to_install(work):
     if os.geteuid() != 0 or run("unshare", "--mount", "true", status=None).returncode:
         skip_part("deps.sh on another system: no mount namespace")
@@ -155,6 +173,7 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-sources-") as folder:
         versions_order_packages(Path(folder))
         versions_of_a_patch_release(Path(folder))
+        without_a_base_every_file_has_changed(Path(folder))
         a_strange_system_is_told_what_to_install(Path(folder))
         an_unknown_release_is_tried(Path(folder))
         a_package_script_has_its_build_folder_to_itself(Path(folder))
