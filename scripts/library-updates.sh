@@ -33,12 +33,13 @@ candidates() {
         $0 == "" && version !~ /~bpo/ { print name, version }'
 }
 
-# Its version stays when Debian fixes it, so the files are compared.
-check_llhttp() {
-    if ! { apt download node-llhttp >&2 && dpkg-deb -x node-llhttp_*.deb llhttp; }; then
-        unknown "apt cannot get node-llhttp"
-    elif ! "$scripts/building/llhttp.sh" --knows llhttp; then
-        due "llhttp has an update: node-llhttp holds other sources than scripts/building/llhttp.sh expects"
+# Its package changes with each update of undici, so the files are compared.
+check_llhttp() { # version
+    if ! { apt download node-llhttp >&2 && dpkg-deb -x node-llhttp_*.deb llhttp &&
+        newest=$("$scripts/building/llhttp.sh" --version llhttp); }; then
+        unknown "apt cannot get the sources in node-llhttp"
+    elif [ "$newest" != "$1" ]; then
+        due "llhttp $1 has an update: $newest"
     fi
 }
 
@@ -49,7 +50,7 @@ check() { # source, version
         dpkg --compare-versions "$offer" le "$newest" || newest=$offer
     done
     if [ -z "$newest" ]; then
-        if [ "$1" = llhttp ]; then check_llhttp; else unknown "apt does not know $1"; fi
+        if [ "$1" = llhttp ]; then check_llhttp "$2"; else unknown "apt does not know $1"; fi
     elif dpkg --compare-versions "$newest" gt "$2"; then
         due "$1 $2 has an update: $newest"
     fi

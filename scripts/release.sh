@@ -27,6 +27,7 @@ echo "$version" >"$work/coracle-$version/.archive-version" # for scripts/version
 tar -C "$work" --owner=0 --group=0 --mode=go-w --sort=name --mtime="@$(git log -1 --format=%ct)" \
     -czf "$made/coracle-$version-source.tar.gz" "coracle-$version"
 
+scripts/building/llhttp.sh --update # the dynamic programs hold it too, and are built first
 for kind in deb library tarball rpm image chart ansible; do
     "scripts/package-$kind.sh" "$made" >&2
 done

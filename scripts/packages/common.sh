@@ -59,6 +59,7 @@ build_for_images() {
     # A package must get the newest libraries, and Meson looks for them only when it configures.
     scripts/packages/openssl.sh --update >/dev/null
     scripts/packages/wslay.sh --update >/dev/null
+    scripts/building/llhttp.sh --update
     [ ! -f "$1/build.ninja" ] || flock -o "$1" ninja -C "$1" reconfigure
     build_in "$@" -Dstatic=true
     scripts/packages/licenses.sh "$build" "$work/linked"
@@ -83,7 +84,7 @@ refuse_old_libraries() { # a list as in licenses/VERSIONS
     updates=$(CORACLE_ARCH='' scripts/library-updates.sh "$1") && return
     [ -n "$updates" ] || return 1
     echo "$updates" | tee "$work/updates" >&2
-    packages=$(dpkg-query -W -f '${source:Package} ${Package}\n' |
+    packages=$(dpkg-query -W -f '${source:Package} ${Package}\n' | sed 's/.* node-llhttp$/llhttp node-llhttp/' |
         awk 'NR == FNR { due[$1]; next } $1 in due { printf " %s", $2 }' "$work/updates" -)
     fail "static programs would keep these libraries' faults. Update them, and build again:
     apt update && apt install --only-upgrade$packages

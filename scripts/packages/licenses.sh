@@ -54,7 +54,7 @@ for package in $(printf '%s\n' $packages | sort -u); do
 done
 
 if [ -e "$build/third_party/llhttp/libllhttp.a" ]; then
-    root=$("$(dirname "$0")/../building/llhttp.sh")
-    add llhttp "$(sed -n 's/^#define LLHTTP_VERSION_[A-Z]* //p' "$root/usr/share/include/llhttp/llhttp.h" |
-        paste -s -d .)" "$root/usr/share/doc/node-llhttp/copyright"
+    llhttp=$(dirname "$0")/../building/llhttp.sh
+    root=$("$llhttp")
+    add llhttp "$("$llhttp" --version "$root")" "$root/usr/share/doc/node-llhttp/copyright"
 fi

@@ -13,6 +13,7 @@ import hashlib
 import os
 import platform
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -221,6 +222,13 @@ def guest_image(variant):
     return Recipe(build, ".", lambda: script.read_bytes() + (ROOT / "scripts/building/packages.txt").read_bytes(), False)
 
 
+def lend_libraries(tree):
+    """To the sources of an earlier release. Up to 0.6.0, their own script refuses an llhttp that Debian has updated."""
+    os.symlink(STORE.parent, Path(tree, ".deps"))
+    for script in Path(tree).glob("scripts/**/llhttp.sh"):
+        script.write_text('#!/bin/sh\nexec %s "$@"\n' % shlex.quote(str(ROOT / "scripts/building/llhttp.sh")))
+
+
 def our_release(commit, *more_programs):
     """A folder with the etcd, etcdctl and etcdutl of that commit, and its other programs that are named."""
     def build(folder):
@@ -231,7 +239,7 @@ def our_release(commit, *more_programs):
         targets = ["src/cmd/" + name for name in ("etcd", "etcdctl", "etcdutl", *more_programs)]
         with tempfile.TemporaryDirectory(dir=folder) as work:
             subprocess.run(["tar", "-x", "-C", work], input=archive.stdout, check=True)
-            os.symlink(STORE.parent, Path(work, ".deps"))
+            lend_libraries(work)
             compile_with(["meson", "setup", "build", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"], work)
             compile_with(["ninja", "-C", "build", *targets], work)
             for target in targets:

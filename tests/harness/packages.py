@@ -6,6 +6,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from harness.foreign import lend_libraries
+
 ROOT = Path(__file__).resolve().parents[2]
 
 
@@ -28,7 +30,7 @@ def earlier_tree(commit, programs):
     with tempfile.TemporaryDirectory(prefix="coracle-earlier-") as work:
         archive = subprocess.run(["git", "-C", ROOT, "archive", commit], check=True, stdout=subprocess.PIPE)
         subprocess.run(["tar", "-x", "-C", work], input=archive.stdout, check=True)
-        os.symlink(ROOT / ".deps", Path(work, ".deps"))
+        lend_libraries(work)
         shutil.copytree(programs, Path(work, "build/src/cmd"))
         Path(work, "build/third_party/llhttp").mkdir(parents=True)
         Path(work, "build/third_party/llhttp/libllhttp.a").touch()  # by which the packaging knows to ship that licence
