@@ -47,7 +47,7 @@ coverage)
     # The counters lie in a mapped file (%c), because members end by signals, and all processes of
     # one program share that file (%m).
     export CC="$clang"
-    profiles="-fprofile-instr-generate=$(pwd -P)/$build/profiles/%m%c.profraw"
+    profiles="'-fprofile-instr-generate=$(pwd -P)/$build/profiles/%m%c.profraw'" # Meson splits as a shell does
     configure_checked "$profiles -fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation" \
         "-Dc_link_args=$profiles"
     ;;

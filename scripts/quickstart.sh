@@ -110,6 +110,15 @@ start() { # name, client port, peer port
     echo $! >"$data/$name.pid"
 }
 
+# Prints a word so that a shell reads it back unchanged.
+quoted() {
+    case $1 in
+    *[\'\"\$\`\\!]*) printf "'%s'" "$(printf %s "$1" | sed "s/'/'\\\\''/g")" ;;
+    *[!A-Za-z0-9_./-]*) printf '"%s"' "$1" ;;
+    *) printf %s "$1" ;;
+    esac
+}
+
 show() { # command as people type it
     echo
     echo "\$ etcdctl --endpoints=$endpoints $*"
@@ -163,9 +172,9 @@ if [ $scheme = https ]; then
     "$etcdutl" cert create "$certs" infra1=127.0.0.1 infra2=127.0.0.1 infra3=127.0.0.1 --clients root
     export ETCDCTL_CACERT="$certs/ca.crt" ETCDCTL_CERT="$certs/root.crt" ETCDCTL_KEY="$certs/root.key"
     tls_advice="
-    export ETCDCTL_CACERT='$ETCDCTL_CACERT'
-    export ETCDCTL_CERT='$ETCDCTL_CERT'
-    export ETCDCTL_KEY='$ETCDCTL_KEY'"
+    export ETCDCTL_CACERT=$(quoted "$ETCDCTL_CACERT")
+    export ETCDCTL_CERT=$(quoted "$ETCDCTL_CERT")
+    export ETCDCTL_KEY=$(quoted "$ETCDCTL_KEY")"
 fi
 for member in $members; do
     name=${member%%:*}
@@ -183,10 +192,11 @@ show get greeting || give_up "get failed"
 show endpoint health || give_up "endpoint health failed"
 show member list -w table || give_up "member list failed"
 
+# A shell reads an alias twice: at its definition, and at each use.
 cat <<END
 
 Three members are running. To use them:
-    alias etcdctl=$etcdctl
+    alias etcdctl=$(quoted "$(quoted "$etcdctl")")
     export ETCDCTL_ENDPOINTS=$endpoints$tls_advice
     etcdctl put key value
 Their logs and data: $data

@@ -3,6 +3,8 @@ import contextlib
 import mmap
 import time
 
+from harness.programs import preloading
+
 FILE_BYTES = 1 << 16
 SHIFT, HELD, LEAP_COUNT, LEAPS = range(4)  # places in the file, which holds 64-bit numbers
 CLOCK_REALTIME_COARSE = 5  # Linux dates files by it
@@ -16,7 +18,7 @@ class Clock:
         with open(path, "w+b") as f:
             f.truncate(FILE_BYTES)
             self.numbers = memoryview(mmap.mmap(f.fileno(), FILE_BYTES)).cast("q")
-        self.environment = {"LD_PRELOAD": str(library), "CLOCK_FILE": str(path)}
+        self.environment = preloading(library) | {"CLOCK_FILE": str(path)}
         self.leapt_s = 0
 
     @property

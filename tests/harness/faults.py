@@ -6,6 +6,7 @@ import os
 import struct
 
 from harness.clock import Clock
+from harness.programs import preloading
 
 WRITE, SYNC, ALLOCATE, FETCH = 1, 2, 4, 8
 FAILS, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE = range(1, 7)
@@ -34,7 +35,7 @@ class Orders:
             self.map = mmap.mmap(f.fileno(), LAYOUT.size)
         clock_library = os.path.join(os.path.dirname(library), "clock_shift.so")
         self.clock = Clock(f"{path}.clock", clock_library)
-        self.environment = self.clock.environment | {"LD_PRELOAD": f"{library}:{clock_library}", "DISK_FAULT": path}
+        self.environment = self.clock.environment | preloading(library, clock_library) | {"DISK_FAULT": path}
 
     def set(self, clock_ns=None, **orders):
         """In the order given: what decides comes last."""

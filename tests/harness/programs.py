@@ -19,6 +19,13 @@ def clean_environment(**more):
             if not k.startswith(("ETCD", "AWS_", "BACKUP_")) and not k.lower().endswith("_proxy")} | more
 
 
+def preloading(*libraries):
+    """The variables that preload them. The loader splits LD_PRELOAD at spaces, so their folders are named apart."""
+    folders, names = zip(*(os.path.split(os.path.abspath(library)) for library in libraries))
+    searched = dict.fromkeys(filter(None, [*folders, os.environ.get("LD_LIBRARY_PATH")]))
+    return {"LD_PRELOAD": ":".join(names), "LD_LIBRARY_PATH": ":".join(searched)}
+
+
 def need(*tools):
     """Skips the test unless all are installed."""
     for tool in tools:

@@ -7,6 +7,7 @@ process_tests += [
   ['article-own-jobs-others', 'release', [files('own_jobs_test.py'), build_root, 'rpm', 'tarball', 'meson'],
     {'build': 'plain'}],
   ['article-sources', 'essential', [files('sources_test.py')]],
+  ['article-odd-path', 'ordinary', [files('odd_path_test.py'), build_root]],
   ['article-library-updates', 'ordinary', [files('library_updates_test.py')]],
   ['article-rpm', 'release', [files('rpm_test.py')], {'build': 'plain'}],
   ['article-from-3.3', 'release', [files('from_3_3_test.py'), build_root], {'build': 'plain'}],

@@ -9,7 +9,7 @@ import sys
 
 from harness.client import Client, wait_leader
 from harness.cluster import STEADY_LEADER, Cluster
-from harness.programs import Live
+from harness.programs import Live, preloading
 from harness.proxies import Proxy, put
 from harness.raw import Side
 from harness.verdict import leave, run_cases
@@ -19,7 +19,7 @@ from harness.watching import Stream
 from library import Library
 
 ETCD, SHELL, LATE_STREAMS = map(os.path.abspath, sys.argv[1:4])
-AGED = {"LD_PRELOAD": LATE_STREAMS, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+AGED = preloading(LATE_STREAMS) | {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 WATCHERS = "etcd_debugging_mvcc_watcher_total"
 PUTS = 100
 

@@ -20,12 +20,12 @@ from harness.certificates import make_certificates
 from harness.cluster import Cluster, debian_etcd, free_ports, has_ipv6, http_get
 from harness.findings import Report
 from harness.membership import Seeded, add, enable_users, new_member, remove, wait_voter
-from harness.programs import clean_environment, etcdctl, run
+from harness.programs import clean_environment, etcdctl, preloading, run
 from harness.verdict import run_cases, skip_part
 from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, ETCDCTL, ETCDUTL, SOUND_HOST = map(os.path.abspath, sys.argv[1:5])
-SOUND = {"LD_PRELOAD": SOUND_HOST, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+SOUND = preloading(SOUND_HOST) | {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 FLAGS = ["--auto-compaction-retention=1h", "--election-timeout=2000", "--bcrypt-cost=4"]
 SUBJECTS = ["settings", "ports", "agreement", "clocks", "disk", "upkeep"]
 

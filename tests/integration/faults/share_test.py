@@ -8,12 +8,12 @@ import sys
 from harness import foreign
 from harness.cluster import debian_etcd
 from harness.origins import Stopped, shown, write
-from harness.programs import run
+from harness.programs import preloading, run
 from harness.snapshots import Tools
 from harness.verdict import leave, skip_part
 
 TOOLS = Tools(*sys.argv[1:4])
-SHARE = {"LD_PRELOAD": sys.argv[4]}
+SHARE = preloading(sys.argv[4])
 
 
 def serves_on(member, binary, revision):
