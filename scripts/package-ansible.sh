@@ -5,7 +5,7 @@ set -eu
 cd "$(dirname "$0")/.."
 . scripts/packages/common.sh
 dest=${1:-dist}
-command -v ansible-galaxy >/dev/null || fail "the collection needs Ansible: apt install ansible-core"
+command -v ansible-galaxy >/dev/null || fail "the collection needs Ansible; as root: apt install ansible-core"
 
 cp -R packaging/ansible "$work/collection"
 cp LICENSE "$work/collection"

@@ -15,8 +15,8 @@ dest=${1:-dist/$version}
 [ -z "$(git status --porcelain --untracked-files=no)" ] || fail "commit your changes first: the version names a commit"
 strays=$(git ls-files --others --exclude-standard docs examples packaging)
 [ -z "$strays" ] || fail "these files are not committed, but could be packed: $strays"
-command -v buildah >/dev/null || fail "the image needs buildah: apt install buildah"
-command -v ansible-galaxy >/dev/null || fail "the collection needs Ansible: apt install ansible-core"
+command -v buildah >/dev/null || fail "the image needs buildah; as root: apt install buildah"
+command -v ansible-galaxy >/dev/null || fail "the collection needs Ansible; as root: apt install ansible-core"
 key=${CORACLE_SIGNING_KEY:-}
 [ -z "$key" ] || gpg --list-secret-keys -- "$key" >/dev/null || fail "gpg has no secret key $key"
 made=$work/made

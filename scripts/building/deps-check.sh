@@ -28,7 +28,7 @@ done <"$(dirname "$0")/packages.txt"
 cat >&2 <<END
 A build lacks what scripts/deps.sh cannot install on this system:$missing
 
-Install them, with their development files, and try again. The usual names are:
+Install them, with their development files, and try again. The usual commands are, as root:
     apt install$apt
     dnf install$dnf
 

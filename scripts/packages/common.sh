@@ -86,7 +86,7 @@ refuse_old_libraries() { # a list as in licenses/VERSIONS
     echo "$updates" | tee "$work/updates" >&2
     packages=$(dpkg-query -W -f '${source:Package} ${Package}\n' | sed 's/.* node-llhttp$/llhttp node-llhttp/' |
         awk 'NR == FNR { due[$1]; next } $1 in due { printf " %s", $2 }' "$work/updates" -)
-    fail "static programs would keep these libraries' faults. Update them, and build again:
+    fail "static programs would keep these libraries' faults. Update them as root, and build again:
     apt update && apt install --only-upgrade$packages
 To build with the old ones, set CORACLE_OLD_LIBRARIES=allow."
 }

@@ -1,9 +1,10 @@
 """What new users do first, by the manual alone, on hosts that have nothing but a minimal Debian 12.
 
-One host builds everything from the sources. The others get only what that host made.
+One host builds everything from the sources, at first as a user with sudo. The others get only what that host made.
 
-    first_hours_test.py
+    first_hours_test.py [--readme]     only the README's blocks
 """
+import argparse
 import os
 import pathlib
 import re
@@ -16,31 +17,39 @@ from harness.programs import need
 from harness.verdict import skip
 
 from ledger import HERE, ROOT, blocks, check_all_ran
-from reader import MEMBERS, Reader, copy, enter, new_host
+from reader import MEMBERS, Reader, add_user_with_sudo, copy, enter, new_host
 
 hosts.COMMAND_TIMEOUT_S = 1800  # a whole build
-OTHERS = {"builder": "192.168.0.2", "programmer": "192.168.0.3", "mover": "192.168.0.4", "admin": "192.168.0.10"}
+OTHERS = {"programmer": "192.168.0.3", "mover": "192.168.0.4", "admin": "192.168.0.10"}
+USER = "ann"
+SOURCES = "/home/ann/coracle"
 OWN_UNIT = "[Service]\nType=notify\nExecStart=/usr/local/bin/etcd --data-dir /srv/etcd\n"
 
 
 def deliver(reader, pattern, host):
-    for path in pathlib.Path(reader.hosts["builder"].outside(ROOT / "dist")).glob(pattern):
+    for path in pathlib.Path(reader.hosts["builder"].outside(SOURCES + "/dist")).glob(pattern):
         shutil.copy(path, host.outside("/root"))
 
 
 def prepare_builder(host):
-    os.makedirs(host.outside(ROOT), exist_ok=True)
-    subprocess.run(["sh", "-c", 'git ls-files -z | tar -c --null -T - | tar -x -C "$0"', host.outside(ROOT)],
+    host.sh("apt install -y sudo")
+    add_user_with_sudo(host, USER)
+    enter(host, "mkdir {0}; cd {0}".format(SOURCES), user=USER)
+    subprocess.run(["sh", "-c", 'git ls-files -z | tar -c --null -T - | tar -x -C "$0"', host.outside(SOURCES)],
                    cwd=ROOT, check=True)
-    enter(host, "cd '%s'" % ROOT)
+    enter(host, "cd %s; chown -R %s: ." % (SOURCES, USER))
 
 
-def readme(reader):
-    host = reader.hosts["builder"]
-    assert enter(host, *blocks("README.md", "Try it")[0]).endswith("OK\nkey\nvalue\n")
-    reader.follow("README.md", "Install", hosts=[host])
-    enter(host, "etcdctl put key value; systemctl stop etcd", "OK\n")
-    reader.follow("install.md", "Build the packages", hosts=[host])
+def readme(host):
+    (try_it,), (install,) = blocks("README.md", "Try it"), blocks("README.md", "Install")
+    assert enter(host, *try_it, user=USER).endswith("OK\nkey\nvalue\n")
+    enter(host, *install, user=USER)
+    enter(host, "etcdctl put key value; sudo systemctl stop etcd", "OK\n", user=USER)
+    assert not host.sh("find %s ! -user %s" % (SOURCES, USER)), "the user can delete all that was built"
+
+
+def packages(reader):
+    enter(reader.hosts["builder"], *blocks("install.md", "Build the packages")[0], user=USER)
 
 
 def repository(reader):
@@ -127,13 +136,21 @@ def containers(reader):
 
 
 def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--readme", action="store_true")
+    options = parser.parse_args()
     need("debootstrap", "apt-ftparchive", "git")
     if os.geteuid() != 0:
         skip("debootstrap needs root")
     with Network(system=subprocess.check_output(HERE / "fresh-debian.sh", text=True).strip()) as network:
-        reader = Reader({name: new_host(network, name, address) for name, address in (MEMBERS | OTHERS).items()})
-        prepare_builder(reader.hosts["builder"])
-        for step in readme, repository, production, alerts, library, moving, containers:
+        builder = new_host(network, "builder", "192.168.0.2")
+        prepare_builder(builder)
+        readme(builder)
+        if options.readme:
+            return
+        others = {name: new_host(network, name, address) for name, address in (MEMBERS | OTHERS).items()}
+        reader = Reader(others | {"builder": builder})
+        for step in packages, repository, production, alerts, library, moving, containers:
             step(reader)
     check_all_ran()
 

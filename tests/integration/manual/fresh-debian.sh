@@ -6,7 +6,7 @@ root=$(cd "$(dirname "$0")/../../.." && pwd)
 debian=$root/.deps/debian
 mirror=/srv/debian # by that word scripts/packages/source-common.sh knows it
 offered="$("$root/scripts/deps.sh" --list 12) ca-certificates rpm busybox curl etcd-server etcd-client apt-utils gnupg prometheus
-    prometheus-node-exporter buildah python3-yaml python3-cryptography cmake make perl"
+    prometheus-node-exporter buildah python3-yaml python3-cryptography cmake make perl sudo"
 next_sources="openssl wslay"
 unpacked="node-llhttp busybox-static bash-static"
 

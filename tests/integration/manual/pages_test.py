@@ -114,6 +114,16 @@ def unset_variables():
                 yield '%s | %s | %d: ' % place + 'put the block into `: "${%s:?}" && { … }`' % name
 
 
+def privileges():
+    """A newcomer is not root, unless the section says so or the page has opened a root shell."""
+    needs_root = re.compile(r"^(apt|yum|dnf|systemctl|ldconfig|meson install)\b|/install-coracle|>/etc/|/var/lib/etcd", re.M)
+    for page in ROOT / "README.md", *sorted(ROOT.glob("docs/getting-started/*.md")):
+        for section in re.split(r"\n##+ ", re.split("root shell|以 root 登录", page.read_text())[0]):
+            for commands in re.findall(r"```sh\n(.*?)```", re.split("[Aa]s root", section)[0], re.S):
+                if needs_root.search(re.sub(r"(?m)^sudo .*", "", commands)):
+                    yield '%s: this block needs sudo, or "as root" before it:\n%s' % (page.name, commands)
+
+
 def translation():
     """The Chinese guide has only commands and outputs of the English pages."""
     english = {(re.sub(r"^# on .*\n| +# .*", "", commands), output)
@@ -126,4 +136,4 @@ def translation():
 if __name__ == "__main__":
     sys.exit("\n".join([*links(), *index(), *cited_pages(), *internals(), *references(sys.argv[1]), *chart(),
                         *symptoms(sys.argv[1:]), *translation(), *packaged_settings(), *tests_named(),
-                        *unset_variables(), *mismatches()]) or 0)
+                        *unset_variables(), *privileges(), *mismatches()]) or 0)

@@ -8,6 +8,7 @@ A `text` block right after it is its whole standard output, in which `…` stand
 import concurrent.futures
 import contextlib
 import re
+import shlex
 import shutil
 import tempfile
 
@@ -26,14 +27,18 @@ PASSWORD = "a pass phrase"
 SHELL = 'cd; set -ae; . ./.variables; cd "$PWD"; eval "$1"; export -p >~/.variables'
 
 
-def enter(host, commands, output="", repeat=False, password=PASSWORD):
-    host.write("/root/.block", commands)
+def enter(host, commands, output="", repeat=False, password=PASSWORD, user=None):
+    """As root, or in a login of the user, whose PATH has no sbin."""
+    host.write("/home/%s/.block" % user if user else "/root/.block", commands)
+    shell = "bash -c '%s' bash \"$(cat ~/.block)\"" % SHELL
+    if user:
+        shell = "runuser --login %s -c %s" % (user, shlex.quote(shell))
     host.write("/root/.typed", 2 * (password + "\n") if asks_for_password(commands) else "")
     pattern = ".*".join(map(re.escape, output.split("…")))
     last = []
 
     def passes():
-        code, out, _ = last[:] = host.try_sh("bash -c '%s' bash \"$(cat /root/.block)\" </root/.typed" % SHELL)
+        code, out, _ = last[:] = host.try_sh(shell + " </root/.typed")
         return code == 0 and (not output or re.fullmatch(pattern, out))
     wait_for(passes, lambda: "%s\n%s:\n%s\nexpected:\n%sexit code %d:\n%s%s" % (
         host.log()[-2000:], host.name, commands, output, *last), DEADLINE_S if repeat else 0)
@@ -62,6 +67,12 @@ def new_host(network, name, address):
             "echo 127.0.0.1 localhost >/etc/hosts")
     host.write("/root/.variables", "NAME=%s IP=%s" % (name, address))
     return host
+
+
+def add_user_with_sudo(host, user):
+    """As in Debian's cloud images, sudo asks for no password."""
+    host.sh("""set -e; useradd --create-home --shell /bin/bash {0}; install -o {0} -m 644 /root/.variables ~{0}
+        echo '{0} ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/{0}""".format(user))
 
 
 class Reader:
