@@ -1,7 +1,7 @@
 """A whole deployment of the previous release is upgraded, and then the other playbooks run on it. It has edited settings,
 tight disks, backups, archives and alerts. etcd3 has dnf in place of apt, and takes RPMs.
 
-    upgrade_test.py BUILD [0.3.0]     begins with that release
+    upgrade_test.py BUILD [0.3.0 | 0.5.0]     begins with that release
 """
 import json
 import shutil
@@ -17,7 +17,7 @@ from rig import FOLDER, START_UFW, THREE, changes_nothing, main
 from rpms import offer_rpms, take_rpms
 
 FROM_0_3_0 = sys.argv[2:] == ["0.3.0"]
-OLD_COMMIT = "b46ba1e" if FROM_0_3_0 else foreign.PREVIOUS_COMMIT
+OLD_COMMIT = {"0.3.0": "b46ba1e", "0.5.0": "9ad6997"}[sys.argv[2]] if sys.argv[2:] else foreign.PREVIOUS_COMMIT
 
 # The member and its backups share a disk. Older snapshots fill it, until a new one does not fit beside the reserve.
 SHARE_DISK = "mount --make-rshared /; mount --mkdir -t tmpfs -o size=1g,mode=755 tmpfs /srv/disk"

@@ -20,6 +20,8 @@ process_tests += [
   ['archive-nights-sixty', 'release', [files('nights_test.py'), etcd_exe, backup_exe, clock_shift, 'sixty_nights'],
     {'build': 'plain'}],
   ['archive-releases', 'release', [files('releases_test.py'), archive_programs], {'build': 'plain'}],
+  ['archive-releases-9ad6997', 'release', [files('releases_test.py'), archive_programs, 'coracle-9ad6997'],
+    {'build': 'plain'}],
   ['archive-troubles', 'release', [files('troubles_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-troubles-etcd', 'release', [files('troubles_test.py'), archive_programs, disk_fault, '--etcd', '3.7',
     '--seeds', '4'], long_plain_run],

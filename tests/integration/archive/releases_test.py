@@ -1,6 +1,6 @@
 """Followers of the previous release and of this one write and merge one archive, and each release restores it.
 
-    releases_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP
+    releases_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP [RELEASE]     another release than the previous one
 """
 import itertools
 import os
@@ -15,10 +15,12 @@ from harness.cluster import Cluster
 from harness.snapshots import Tools
 from harness.verdict import leave
 
+OLD = os.path.join(foreign.program(sys.argv[5] if sys.argv[5:] else foreign.PREVIOUS), "etcd-backup")
+
 
 def in_turns(etcd, ctl, utl, program):
     new = Archive(program)
-    old = Archive(foreign.previous("etcd-backup"), new.place)
+    old = Archive(OLD, new.place)
     with Cluster(etcd) as cluster:
         history = History(cluster.members, random.Random(1))
         for writers in [old], [old, new], [new], [old]:
@@ -39,7 +41,7 @@ def in_turns(etcd, ctl, utl, program):
 
 def merged(etcd, ctl, utl, program):
     """Either release merges, and either deletes the originals."""
-    programs = foreign.previous("etcd-backup"), program
+    programs = OLD, program
     for merger, sweeper in itertools.product(programs, repeat=2):
         past = Past(Tools(etcd, ctl, utl), Archive(merger), hours_ago(48))
         past.go_on(3 * HOUR_MS, 60000, archivers=3, batch_max=3)
@@ -54,6 +56,6 @@ def merged(etcd, ctl, utl, program):
 
 
 if __name__ == "__main__":
-    in_turns(*sys.argv[1:])
-    merged(*sys.argv[1:])
+    in_turns(*sys.argv[1:5])
+    merged(*sys.argv[1:5])
     leave()

@@ -52,8 +52,8 @@ def replaces_the_member(host, command):
     return said
 
 
-def from_the_earlier_deb_and_back(network, work):
-    earlier = make_earlier_deb(foreign.PREVIOUS_COMMIT, foreign.program(foreign.PREVIOUS), work, "0.9")
+def from_the_earlier_deb_and_back(network, work, commit=foreign.PREVIOUS_COMMIT):
+    earlier = make_earlier_deb(commit, foreign.program("coracle-" + commit), work, "0.9")
     upgrade, host = DPKG + make_deb(BUILD, work, "1.0"), new_host(network)
     host.sh(DPKG + earlier)
     start(host)
@@ -78,7 +78,7 @@ def from_the_earlier_deb_and_back(network, work):
 def edited_settings_raise_no_question(network, work):
     """The settings of 0.3.0 differ from those of 0.4.0, so no file that dpkg compares can equal both."""
     upgrade = "apt-get install -y --no-install-recommends -o Dir::Etc::SourceParts=/none " + make_deb(BUILD, work, "1.0")
-    for commit, version in ("b46ba1e", "0.3"), ("6631ab3", "0.4"), (foreign.PREVIOUS_COMMIT, "0.9"):
+    for commit, version in ("b46ba1e", "0.3"), ("6631ab3", "0.4"), ("9ad6997", "0.5"), (foreign.PREVIOUS_COMMIT, "0.9"):
         host = new_host(network)
         host.sh(DPKG + make_earlier_deb(commit, foreign.program("coracle-" + commit), work, version))
         host.sh("echo ETCD_LOG_LEVEL=warn >>%s; echo BACKUP_KEEP=3 >>/etc/etcd/backup.conf" % CONF)
@@ -155,7 +155,7 @@ def units_that_hide_something(network, work):
     is_refused(host, install, "cannot write the log")
 
 
-def from_the_rpm_of_centos(network, work):
+def from_the_rpm_of_centos(network, work, commit=foreign.PREVIOUS_COMMIT):
     etcd, host = foreign.etcd("3.3"), new_host(network)
     centos.make_like_centos_7(host)
     centos.install_etcd(host, etcd)
@@ -177,9 +177,15 @@ def from_the_rpm_of_centos(network, work):
     replaces_the_member(host, "yum downgrade -y " + first)
     assert "GOMAXPROCS" in host.sh("systemctl cat etcd")
     assert "coracle" not in host.sh("ls /usr/libexec /var/lib/rpm-state")
-    with earlier_tree(foreign.PREVIOUS_COMMIT, foreign.program(foreign.PREVIOUS)) as root:
+    with earlier_tree(commit, foreign.program("coracle-" + commit)) as root:
         earlier = make_rpm(root / "build", work, "0.9", root)
     replaces_the_member(host, "yum downgrade -y " + earlier)
+
+
+def back_to_0_5_0(network, work):
+    """Its packages' scripts do not yet look who owns a unit or a program."""
+    for case in from_the_earlier_deb_and_back, from_the_rpm_of_centos:
+        case(network, work, "9ad6997")
 
 
 def erasing_the_rpm_of_centos(network, work):
@@ -224,4 +230,4 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-packages-") as shared, Network(shared=shared) as hosts:
         run_cases([from_the_earlier_deb_and_back, edited_settings_raise_no_question, backups_of_0_3_0_on_a_tight_disk,
                    a_new_deb_is_strict, units_that_hide_something, from_the_rpm_of_centos, erasing_the_rpm_of_centos,
-                   the_sandbox_is_that_of_systemd], hosts, shared, only=sys.argv[2:])
+                   back_to_0_5_0, the_sandbox_is_that_of_systemd], hosts, shared, only=sys.argv[2:])

@@ -206,9 +206,14 @@ def upgrades_from_the_old_chart():
         assert not voters.items() & release.voters().items()
 
 
-def upgrades_from_the_previous_chart():
-    with Release("previous", auth={"enabled": True}) as release:
-        release.sh("helm install etcd $NODE/previous/packaging/helm/coracle -f values.yaml --set image.tag=previous --timeout 30m")
+def upgrades_from_the_chart_of_0_5_0():
+    """With --reuse-values, the values that 0.6.0 added are missing."""
+    upgrades_from_the_previous_chart("earlier", "0.5.0")
+
+
+def upgrades_from_the_previous_chart(name="previous", tag="previous"):
+    with Release(name, auth={"enabled": True}) as release:
+        release.sh(f"helm install etcd $NODE/{tag}/packaging/helm/coracle -f values.yaml --set image.tag={tag} --timeout 30m")
         release.sh("kubectl rollout restart statefulset/etcd; kubectl rollout status statefulset/etcd")  # adds an annotation
         voters, before = release.voters(), release.uids()
         upgrade = "helm upgrade etcd coracle-*.tgz --reuse-values --set image.tag=$IMAGE_TAG --timeout 30m"
@@ -511,7 +516,8 @@ if __name__ == "__main__":
     run_cases([recovers_from_disasters, upgrades_from_the_old_chart, moves_from_bitnami_and_grows_a_volume, runs_the_manifests,
                takes_back_failed_changes, takes_back_failed_changes_with_helm_4, upgrades_from_the_previous_chart,
                upgrades_while_a_member_is_down, changes_values_and_back, has_a_parent_that_expects_bitnami, abandons_a_restore,
-               follows_git, manages_users, applies_without_hooks, is_a_subchart, checks_values], only=chosen, at_once=3)
+               upgrades_from_the_chart_of_0_5_0, follows_git, manages_users, applies_without_hooks, is_a_subchart, checks_values],
+              only=chosen, at_once=3)
     if not chosen:
         check_all_ran()
     leave()

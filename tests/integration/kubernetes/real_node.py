@@ -25,7 +25,7 @@ from harness.verdict import skip
 VERSION = foreign.KUBERNETES.split("=")[1]
 CONTROLLER = os.environ.get("CORACLE_CONTROLLER", "")
 CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
-OLD_RELEASES = {"0.3.0": "b46ba1e", "previous": foreign.PREVIOUS_COMMIT}  # by the tags of their images
+OLD_RELEASES = {"0.3.0": "b46ba1e", "0.5.0": "9ad6997", "previous": foreign.PREVIOUS_COMMIT}  # by the tags of their images
 
 
 def pack_image(path, names, programs):
