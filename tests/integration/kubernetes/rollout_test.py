@@ -105,7 +105,7 @@ def confines_a_bad_value_in_the_manifest():
     with Release("coracle") as release:
         def ask_for(memory):
             release.sh(f'mkdir -p packaging/container; sed "s/:latest/:$IMAGE_TAG/; s/200m/20m/; s/256Mi/{memory}/" '
-                       f"{ROOT}/packaging/container/kubernetes.yaml >packaging/container/kubernetes.yaml")
+                       f"'{ROOT}'/packaging/container/kubernetes.yaml >packaging/container/kubernetes.yaml")
 
         commands = manual("Roll out a change", "containers.md")
         release.make_own_certificates()
