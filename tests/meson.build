@@ -17,6 +17,7 @@ subdir('fuzz')
 #   fronts   the members' client threads, if the test depends on them; otherwise a seed picks (harness/client_threads.py)
 #   build    'plain' for a test that cannot run under the address sanitizer, 'threads' for the thread sanitizer
 #   alone    true if no other test may run beside it
+#   patch    true for a row of the release tier that even a patch release must pass (scripts/test.sh --patch)
 #   timeout  seconds; it only ends a hang, and scripts/test.sh allows four times as many
 #   env      more variables
 #   depends  targets that it needs beyond the programs, the harness and its arguments
@@ -41,7 +42,7 @@ foreach kind : ['integration', 'interop']
       fronts = {'CORACLE_TEST_NAME': row[0], 'CORACLE_TEST_FRONTS': apart ? '3 32' : '0 3 32'}
     endif
     test(row[0], debian_python, args: row[2],
-      suite: [kind, tier] + options.get('build', []),
+      suite: [kind, tier] + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []),
       env: harness_path + fronts + options.get('env', {}),
       timeout: options.get('timeout', tier == 'release' ? 450 : 240),
       is_parallel: not alone, priority: alone ? -1 : 0,

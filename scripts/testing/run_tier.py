@@ -8,6 +8,7 @@ import dataclasses
 import fnmatch
 import math
 import os
+import shlex
 import shutil
 import signal
 import sys
@@ -37,17 +38,24 @@ RUNS = {"quick": Run({"quick"}, "--essential"),
         "essential": Run(ESSENTIAL_TIERS, "--essential", "essential"),
         "full": Run(FULL_TIERS, "--full", "ordinary"),
         "release": Run({"release"}, "--release", "all"),
+        "patch": Run({"release"}, "--release", "all"),
         "coverage": Run(FULL_TIERS, "--test", "ordinary"),
         "soak": Run(TIERS, "--test")}
 
 
+def is_in_scope(test: Test, options: argparse.Namespace) -> bool:
+    if test.topic() in options.topic:
+        return True
+    return "patch" in test.suites if options.run == "patch" else not options.topic
+
+
 def builds_of(test: Test, options: argparse.Namespace) -> Set[str]:
     """The kinds of build in which the test runs; none if it is not chosen."""
-    if options.topic and test.topic() not in options.topic:
+    if not is_in_scope(test, options):
         return set()
     if not test.tiers() & RUNS[options.run].tiers:
         # Some faults show only in code that is optimised as users run it.
-        repeats = options.run == "release" and test.suites & {"unit", "transcripts"}
+        repeats = options.run in ("release", "patch") and test.suites & {"unit", "transcripts"}
         return {"plain"} - test.builds() if repeats else set()
     if options.soak and not fnmatch.fnmatchcase(test.name, options.soak[0]):
         return set()
@@ -72,6 +80,19 @@ def folder_of(kind: str) -> Path:
     return ROOT / ("build-test" if kind == "plain" else "build-" + kind)
 
 
+def is_whole_release(options: argparse.Namespace) -> bool:
+    return options.run == "release" and not options.topic
+
+
+def foreign_command(tests: list[Test], options: argparse.Namespace) -> list[str]:
+    """Builds others' programs. All of them would take longer than a few rows of the release tier do."""
+    group = RUNS[options.run].foreign
+    if group != "all" or is_whole_release(options):
+        return [sys.executable, "-B", "-m", "harness.foreign", group]
+    commands = [shlex.join([*test.command, *test.environment.values()]) for test in tests if test.starts_members()]
+    return [sys.executable, "-B", "-m", "harness.foreign_needs", *commands]
+
+
 def prepare(options: argparse.Namespace, tally: Tally) -> list[Job]:
     """Returns the chosen tests, or none if something cannot be installed or built."""
     run = RUNS[options.run]
@@ -94,9 +115,9 @@ def prepare(options: argparse.Namespace, tally: Tally) -> list[Job]:
             return []
         jobs += [Job(test, kind, folder_of(kind)) for test in tests_of(folder_of(kind)) if test.name in chosen]
     if run.foreign and any(job.test.starts_members() for job in jobs) and not tally.step(
-            "build: others' members and clients", [sys.executable, "-B", "-m", "harness.foreign", run.foreign]):
+            "build: others' members and clients", foreign_command(wanted, options)):
         return []
-    if options.run == "release" and not options.topic and not tally.step(
+    if (options.run == "patch" or is_whole_release(options)) and not tally.step(
             "build: the packages' programs", ["scripts/packages/build-programs.sh"]):
         return []
     return jobs
@@ -129,10 +150,11 @@ def read_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test.sh", allow_abbrev=False,
                                      description="Without options: the essential tests of every topic.")
     for run, text in {"quick": "the fastest tests, without sanitizers", "full": "all tests of CI",
-                      "release": "all other tests", "coverage": "count the lines that --full runs"}.items():
+                      "release": "all other tests", "patch": "the tests of --release that a patch release needs",
+                      "coverage": "count the lines that --full runs"}.items():
         parser.add_argument("--" + run, dest="run", action="store_const", const=run, help=text)
     parser.add_argument("--topic", action="append", default=[], metavar="NAME",
-                        help="only this topic of --full or --release; may be repeated")
+                        help="only this topic of --full or --release, or also this one with --patch; may be repeated")
     parser.add_argument("--part", type=part, default=(1, 1), metavar="K/N",
                         help="only the Kth of N parts, which together hold each test once")
     parser.add_argument("--resume", action="store_true", help="do not repeat the tests that passed in their last run")

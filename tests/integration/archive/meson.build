@@ -19,7 +19,7 @@ process_tests += [
   ['archive-nights-xfs', 'release', [files('nights_test.py'), etcd_exe, backup_exe, clock_shift, 'a_full_xfs_rotates']],
   ['archive-nights-sixty', 'release', [files('nights_test.py'), etcd_exe, backup_exe, clock_shift, 'sixty_nights'],
     {'build': 'plain'}],
-  ['archive-releases', 'release', [files('releases_test.py'), archive_programs], {'build': 'plain'}],
+  ['archive-releases', 'release', [files('releases_test.py'), archive_programs], {'build': 'plain', 'patch': true}],
   ['archive-releases-9ad6997', 'release', [files('releases_test.py'), archive_programs, 'coracle-9ad6997'],
     {'build': 'plain'}],
   ['archive-troubles', 'release', [files('troubles_test.py'), archive_programs, disk_fault], {'build': 'plain'}],

@@ -11,10 +11,10 @@ import time
 from pathlib import Path
 
 from harness import foreign
+from harness.container_host import check_machine
 from harness.foreign import ROOT
 from harness.programs import need, run
 from harness.waiting import wait_for
-from integration.kubernetes.real_node import check_machine
 
 HERE = Path(__file__).resolve().parent
 OURS, SHELL, BITNAMI = ("localhost/coracle:latest" + suffix for suffix in ("", "-shell", "-bitnami"))

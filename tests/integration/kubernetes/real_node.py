@@ -18,9 +18,9 @@ import tempfile
 from pathlib import Path
 
 from harness import foreign
+from harness.container_host import check_machine
 from harness.foreign import ROOT
 from harness.programs import need, run
-from harness.verdict import skip
 
 VERSION = foreign.KUBERNETES.split("=")[1]
 CONTROLLER = os.environ.get("CORACLE_CONTROLLER", "")
@@ -92,17 +92,6 @@ def tell_version(chart, version):
         for template in Path(folder).glob("*/templates/*"):
             template.write_text(template.read_text().replace(".Capabilities.KubeVersion.Version", f'"v{version}.0"'))
         run("tar", "-C", folder, "-czf", chart, "coracle")
-
-
-def check_machine():
-    need("ip", "cc", "setpriv")
-    if os.geteuid() or run("unshare", "-mnpfuiC", "true", status=None).returncode:
-        skip("a container runtime needs root and namespaces")
-    can_delegate = Path("/sys/fs/cgroup/cgroup.controllers").exists() and Path("/run/systemd/system").exists()
-    if not (can_delegate or os.access("/sys/fs/cgroup/memory", os.W_OK)) or platform.machine() != "x86_64":
-        skip("the container runtime needs x86-64, and cgroup v1 or systemd")
-    if any(path.resolve().parts[1] in ("var", "run", "opt") for path in (ROOT, foreign.STORE)):
-        skip("the container runtime's host hides /var, /run and /opt")
 
 
 def enter():

@@ -9,11 +9,13 @@ import sys
 import tempfile
 from pathlib import Path
 
+from harness import foreign
+from harness.foreign_needs import TESTS, needs_of
 from harness.verdict import run_cases
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "scripts/testing"))
 from pool import Job, Verdict, run_jobs
-from run_tier import chosen_tests
+from run_tier import chosen_tests, foreign_command
 from tally import Tally
 from tiers import Test
 
@@ -90,6 +92,30 @@ def the_parts_hold_each_test_once(_folder):
         assert max(map(len, parts)) - min(map(len, parts)) <= 1
 
 
+def a_patch_takes_the_marked_rows_and_its_topics(_folder):
+    rows = {"article-rpm": "release patch", "article-ansible": "release", "watch-long": "release", "watch-short": "ordinary",
+            "watch_unit": "unit", "kv_unit": "unit"}
+    known = [Test(name, frozenset(suites.split()), (), {}, (), 1, True) for name, suites in rows.items()]
+    for run, topics, names, builds_all in [("patch", [], "article-rpm", False),
+                                           ("patch", ["watch"], "article-rpm watch-long watch_unit", False),
+                                           ("release", ["watch"], "watch-long watch_unit", False),
+                                           ("release", [], "article-rpm article-ansible watch-long watch_unit kv_unit", True)]:
+        options = argparse.Namespace(run=run, topic=topics, soak=None, fast=False, part=(1, 1))
+        assert [test.name for test in chosen_tests(known, options)] == names.split()
+        assert ("all" in foreign_command(known, options)) == builds_all
+
+
+def a_row_needs_only_the_programs_that_it_names(_folder):
+    def needs(script, *arguments):
+        return needs_of([str(TESTS / "integration" / script), *arguments])
+
+    assert not needs("article/tarball_test.py")
+    assert needs("docker/compose_test.py") == {"docker", "docker-compose", "etcd-3.7", "etcdctl-3.7"}
+    assert needs("archive/releases_test.py") == {foreign.PREVIOUS} and "minio" in needs("archive/versioned_test.py")
+    assert needs("lifecycle/upgrade_test.py", "b46ba1e") == {"coracle-b46ba1e", foreign.PREVIOUS}
+
+
 with tempfile.TemporaryDirectory() as work:
     run_cases([every_end_is_counted, an_unlisted_skip_fails_only_a_strict_run, the_cpu_time_of_children_counts,
-               an_interrupted_run_goes_on, a_failure_names_the_seed_of_its_threads, the_parts_hold_each_test_once], Path(work))
+               an_interrupted_run_goes_on, a_failure_names_the_seed_of_its_threads, the_parts_hold_each_test_once,
+               a_patch_takes_the_marked_rows_and_its_topics, a_row_needs_only_the_programs_that_it_names], Path(work))
