@@ -3,7 +3,7 @@ name: CI
 
 on:
   push:
-    branches: [main]
+    branches: [main, "patch-*"]
   pull_request:
   workflow_dispatch:
 
