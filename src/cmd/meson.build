@@ -130,6 +130,7 @@ backup_exe = executable('etcd-backup', files(
   'backup/space.c',
   'backup/step.c',
   'backup/stock.c',
+  'backup/succession.c',
   'backup/textfile.c',
 ), dependencies: backup_deps, c_args: '-DSETTINGS_DIR="@0@"'.format(settings_dir),
   include_directories: include_directories('.'),

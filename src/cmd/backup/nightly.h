@@ -2,6 +2,7 @@
 #pragma once
 
 #include "backup/reach.h"
+#include "backup/succession.h"
 #include "tool/command.h"
 
 /* A file or an object that is dated further ahead comes from a wrong clock. */
@@ -31,6 +32,7 @@ struct nightly_snapshot {
     int64_t revision;
     struct link_size size; /* of the member that sent it */
     bool lacks_v2;
+    struct succession succession; /* from the snapshot before it */
 };
 
 /* Each of these has said why it returns false. */

@@ -2,8 +2,10 @@
  *
  *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db      a snapshot; the time is UTC
  *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db.keep  empty; that copy is never removed
+ *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db.before-restore
+ *                                                  empty; that copy stays as long as its day does
  *
- * The names hold all that rotation needs, so no old copy has to be downloaded. */
+ * The names hold all that rotation needs, so no copy of an earlier day has to be downloaded. */
 #include "backup/nightly.h"
 
 #include "backup/settings.h"
@@ -27,6 +29,7 @@
 #define UNTIL_DAY_END  (sizeof "etcd-snapshot-YYYYMMDD" - 1)
 #define UNTIL_REVISION (sizeof "etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-" - 1)
 #define KEEP_SUFFIX    ".keep"
+#define RESTORE_SUFFIX ".before-restore"
 
 #define BYTES_PER_TAG_BYTE 1024 /* encryption adds less than that */
 /* The metrics of a failed night must not wait for a dead bucket. */
@@ -37,8 +40,14 @@ struct copy {
     int64_t revision, modified_s;
     int64_t made_s; /* by its name, unless the storage had it earlier */
     uint64_t size_bytes;
-    bool is_kept;
+    bool is_kept, is_before_restore;
     struct copy *earlier;
+};
+
+/* A mark of a restore whose copy is gone. */
+struct stray_mark {
+    const char *name;
+    struct stray_mark *next;
 };
 
 /* The copies of one host. */
@@ -47,6 +56,7 @@ struct copies {
     struct objects *objects;
     const char *host;
     struct copy *last; /* by name */
+    struct stray_mark *stray_marks;
 };
 
 static atomic_bool must_stop;
@@ -79,12 +89,30 @@ static int64_t made_at(const struct objects_entry *entry)
     return entry->modified_s && entry->modified_s < named_s ? entry->modified_s : named_s;
 }
 
+static const char *restore_mark_of(const struct copies *self, const struct copy *copy)
+{
+    return arena_printf(self->arena, "%s" RESTORE_SUFFIX, copy->name);
+}
+
+static void add_restore_mark(struct copies *self, const char *name)
+{
+    if (self->last && strcmp(name, restore_mark_of(self, self->last)) == 0) {
+        self->last->is_before_restore = true;
+        return;
+    }
+    struct stray_mark *mark = ARENA_NEW(self->arena, struct stray_mark);
+    *mark = (struct stray_mark){arena_copy_str(self->arena, bytes_str(name)), self->stray_marks};
+    self->stray_marks = mark;
+}
+
 static err add_copy(void *ctx, const struct objects_entry *entry)
 {
     struct copies *self = ctx;
     if (self->last &&
         strcmp(entry->name, arena_printf(self->arena, "%s" KEEP_SUFFIX, self->last->name)) == 0)
         self->last->is_kept = true;
+    if (!entry->is_folder && fnmatch(NAME_PATTERN RESTORE_SUFFIX, entry->name, FNM_EXTMATCH) == 0)
+        add_restore_mark(self, entry->name);
     if (entry->is_folder || fnmatch(NAME_PATTERN, entry->name, FNM_EXTMATCH) != 0)
         return OK;
     struct copy *copy = ARENA_NEW(self->arena, struct copy);
@@ -101,6 +129,7 @@ static err add_copy(void *ctx, const struct objects_entry *entry)
 static err copies_load(struct copies *self)
 {
     self->last = NULL;
+    self->stray_marks = NULL;
     TRY(objects_open(self->objects));
     return objects_list(self->objects, self->host, "", add_copy, self);
 }
@@ -141,6 +170,18 @@ static bool verify_copy(const struct copies *self, const char *name)
         printf("%s: %s\n", err_ok(result) || err_is(result, ERR_CORRUPT) ? "damaged" : "unreadable",
                full_name(self, name));
     return is_intact;
+}
+
+static bool has_digest(const struct copies *self, const char *name, struct bytes digest)
+{
+    struct verification check = {0};
+    CHECK(snapshot_digest_init(&check.digest));
+    bool is_same =
+        err_ok(objects_get(self->objects, object_name(self, name), verify_piece, &check)) &&
+        bytes_equal(buf_bytes(&check.held), digest);
+    snapshot_digest_done(&check.digest);
+    buf_done(&check.held);
+    return is_same;
 }
 
 /* ── Copying ── */
@@ -254,7 +295,9 @@ static struct stock stock_of(const struct copies *self, uint64_t keep)
         int32_t day = stock_day_of(copy->name);
         enum stock_role role = STOCK_PROTECTED;
         if (!copy->is_kept) {
-            role = day == counted_day ? STOCK_SUPERSEDED : STOCK_DAILY;
+            role = day != counted_day        ? STOCK_DAILY
+                   : copy->is_before_restore ? STOCK_BEFORE_RESTORE
+                                             : STOCK_SUPERSEDED;
             counted_day = day;
         }
         stock.items[stock.count++] = (struct stock_item){full_name(self, copy->name), role, day,
@@ -294,16 +337,48 @@ static err protect_if_higher(const struct copies *self, struct copy *copy, int64
     return OK;
 }
 
-static err protect(const struct copies *self, const char *new_name, int64_t revision)
+/* The verdict on the previous snapshot holds only for a copy of that very snapshot. After a failed
+ * upload, the last copy is of an older one. */
+static bool is_continued(const struct copies *self, const struct copy *copy,
+                         const struct succession *succession)
+{
+    return succession->continues && copy->revision == succession->revision &&
+           (strcmp(full_name(self, copy->name), succession->copy) == 0 ||
+            has_digest(self, copy->name, bytes_of(succession->digest, sizeof succession->digest)));
+}
+
+static err protect_if_restored(const struct copies *self, struct copy *copy, const char *new_name,
+                               const struct succession *succession)
+{
+    if (!copy || copy->is_kept || copy->is_before_restore || strcmp(copy->name, new_name) == 0 ||
+        stock_day_of(copy->name) != stock_day_of(new_name) || is_continued(self, copy, succession))
+        return OK;
+    err result =
+        objects_put(self->objects, object_name(self, restore_mark_of(self, copy)), BYTES_NONE);
+    TRY(err_is(result, ERR_EXISTS) ? OK : result);
+    copy->is_before_restore = true;
+    backup_say(0,
+               "keeping %s until its day expires, because the cluster may have been restored since",
+               full_name(self, copy->name));
+    return OK;
+}
+
+static err protect(const struct copies *self, const char *new_name,
+                   const struct nightly_snapshot *saved)
 {
     struct copy *newest = self->last;
     while (newest && strncmp(newest->name, new_name, UNTIL_REVISION) > 0) /* a wrong clock's */
         newest = newest->earlier;
-    TRY(protect_if_higher(self, newest, revision));
-    return protect_if_higher(self, self->last, revision);
+    TRY(protect_if_higher(self, newest, saved->revision));
+    TRY(protect_if_higher(self, self->last, saved->revision));
+    TRY(protect_if_restored(self, newest, new_name, &saved->succession));
+    return newest == self->last
+               ? OK
+               : protect_if_restored(self, self->last, new_name, &saved->succession);
 }
 
-/* Keeps young copies, and the last copy of each other day until `keep` days have one. */
+/* Keeps young copies, and the last copy of each other day until `keep` days have one. Those days
+ * also keep their copies from before a restore. */
 static err remove_oldest(const struct copies *self, const char *new_name, uint64_t keep)
 {
     const char *last_kept = new_name;
@@ -317,13 +392,17 @@ static err remove_oldest(const struct copies *self, const char *new_name, uint64
             last_kept = copy->name;
             continue;
         }
-        if (is_young(copy))
+        if (is_young(copy) || (has_successor && copy->is_before_restore))
             continue;
         TRY(objects_delete(self->objects, object_name(self, copy->name)));
         backup_say(0, "removed %s: %s", full_name(self, copy->name),
                    has_successor ? "its day has a later copy"
                                  : arena_printf(self->arena, "BACKUP_KEEP is %" PRIu64, keep));
+        if (copy->is_before_restore)
+            TRY(objects_delete(self->objects, object_name(self, restore_mark_of(self, copy))));
     }
+    for (const struct stray_mark *mark = self->stray_marks; keep && mark; mark = mark->next)
+        TRY(objects_delete(self->objects, object_name(self, mark->name)));
     return OK;
 }
 
@@ -378,9 +457,9 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
     struct copies copies = {arena, objects, self->host};
     const char *name = name_of_now(arena, saved->revision);
     signal(SIGTERM, on_terminate); /* so that S3 is told to drop the parts */
-    /* The mark comes first: once the new copy exists, no later run would see the fall. */
+    /* The mark comes first: once the new copy exists, no later run would see the restore. */
     if (!err_ok(copies_load(&copies)) || !err_ok(check_encryption(&copies)) ||
-        !err_ok(protect(&copies, name, saved->revision)))
+        !err_ok(protect(&copies, name, saved)))
         return backup_say(false, "%s", objects_failure(objects));
     const struct space space = objects_place_is_url(self->copy_to)
                                    ? (struct space){0}
@@ -390,6 +469,8 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
     if (saved->path ? !upload_file(&copies, name, saved->path, &space, &stock)
                     : !upload_from_member(&copies, name, self->ctl, &space))
         return false;
+    if (saved->path)
+        succession_note_copy(saved->path, full_name(&copies, name));
     if (space.folder)
         stock_remove_marks(&stock);
     printf("Snapshot copied to %s\n", full_name(&copies, name));

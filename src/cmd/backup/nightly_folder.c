@@ -4,6 +4,7 @@
 
 #include "backup/settings.h"
 #include "backup/step.h"
+#include "coraclepb.pb-c.h"
 #include "etcdserverpb.pb-c.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
@@ -17,7 +18,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define UNFINISHED_AGE_S (24 * 60 * 60)
+#define DAY_S            (24 * 60 * 60)
+#define UNFINISHED_AGE_S DAY_S
 #define DAY              "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]"
 
 struct file {
@@ -153,6 +155,8 @@ static struct stock stock_of(const struct nightly *self)
 {
     const struct files by_role[] = {
         [STOCK_DAILY] = find_snapshots(self),
+        [STOCK_BEFORE_RESTORE] =
+            find_files(self, "etcd-snapshot-" DAY "-", ".before-restore-+([0-9]).db"),
         [STOCK_SUPERSEDED] = find_superseded(self),
         [STOCK_PROTECTED] =
             find_files(self, "etcd-snapshot-" DAY "-", ".revision-+([0-9])*(.again).db"),
@@ -242,10 +246,24 @@ static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
     return status->leader ? STANDING_GOOD : STANDING_LEADERLESS;
 }
 
+/* 0: not known. etcd lacks the call, so a failure is not worth a message. */
+static uint64_t ask_history(struct ctl *ctl)
+{
+    const Coraclepb__HistoryRequest message = CORACLEPB__HISTORY_REQUEST__INIT;
+    const struct client_request request = {.method = &client_inspect_history,
+                                           .message = &message.base,
+                                           .timeout_ms = ctl_timeout_ms(ctl),
+                                           .endpoint = CLIENT_ANY_ENDPOINT,
+                                           .arena = &ctl->arena};
+    const struct client_result result = client_call_wait(ctl->client, &request);
+    return result.status == GRPC_OK ? ((const Coraclepb__HistoryResponse *)result.response)->id : 0;
+}
+
 static bool save_unfinished(const struct nightly *self, struct nightly_snapshot *saved)
 {
     AUTO(space_guard_done) struct space_guard guard = {space_of(self->dir, saved->size.used_bytes)};
     struct download download = {self, &guard};
+    uint64_t history_id = ask_history(self->ctl);
     unlink(self->unfinished); /* an invalid one from another member would count as used space */
     int code = snapshot_save_quietly(self->ctl, self->unfinished, prepare_disk, &download);
     if (code && download.has_paused) { /* the member or a proxy may have ended the silent call */
@@ -260,6 +278,7 @@ static bool save_unfinished(const struct nightly *self, struct nightly_snapshot 
     if (reason)
         return backup_say(false, "no valid snapshot from %s: %s",
                           self->ctl->options.endpoints.items[0], reason);
+    succession_note_history(self->unfinished, history_id);
     return true;
 }
 
@@ -359,6 +378,37 @@ static bool remove_superseded(const struct nightly *self)
     return true;
 }
 
+/* A snapshot from before a restore goes once BACKUP_KEEP later days have a snapshot. */
+static bool remove_before_restores(const struct nightly *self, const struct stock *stock)
+{
+    const char *reason = arena_printf(stock->arena, "BACKUP_KEEP is %" PRIu64, self->keep);
+    uint64_t days = 0;
+    int32_t oldest_kept_day = 0;
+    for (size_t i = 0; i < stock->count; i++) {
+        const struct stock_item *item = &stock->items[i];
+        if (item->role == STOCK_DAILY && ++days == self->keep)
+            oldest_kept_day = item->day;
+        if (item->role == STOCK_BEFORE_RESTORE && item->day < oldest_kept_day && !item->is_young &&
+            !remove_file(item->path, reason))
+            return false;
+    }
+    return true;
+}
+
+/* Compares the new snapshot with the one that it displaces: from `path`, or only among the copies,
+ * whose days are those of UTC. */
+static struct succession judge_succession(const struct nightly *self, const char *path,
+                                          const struct file *newest)
+{
+    struct stat status;
+    if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
+        return succession_judge(path, self->unfinished, &self->ctl->arena);
+    if (self->copy_to && newest &&
+        (newest->modified_s + self->timeout_s) / DAY_S >= time(NULL) / DAY_S)
+        return succession_judge(newest->path, self->unfinished, &self->ctl->arena);
+    return (struct succession){.doubt = "they were not compared"};
+}
+
 static bool are_equal(const char *path, const char *other_path, struct arena *arena)
 {
     struct snapshot_file file, other;
@@ -376,7 +426,8 @@ static bool are_equal(const char *path, const char *other_path, struct arena *ar
 }
 
 /* Gives an earlier snapshot of today a second name. With a link, the day is never without one. */
-static bool set_aside(const struct nightly *self, const char *path)
+static bool set_aside(const struct nightly *self, const char *path,
+                      const struct succession *succession)
 {
     struct arena *arena = &self->ctl->arena;
     struct stat status;
@@ -388,13 +439,19 @@ static bool set_aside(const struct nightly *self, const char *path)
     if (!S_ISREG(status.st_mode) || are_equal(path, self->unfinished, arena))
         return true;
     for (unsigned number = 1;; number++) {
-        const char *aside = arena_printf(arena, "%.*s.earlier-%u.db",
-                                         (int)(strlen(path) - strlen(".db")), path, number);
+        const char *aside =
+            arena_printf(arena, "%.*s.%s-%u.db", (int)(strlen(path) - strlen(".db")), path,
+                         succession->continues ? "earlier" : "before-restore", number);
         if (lstat(aside, &status) == 0)
             continue;
         if (link(path, aside) == 0 || (errno != EEXIST && rename(path, aside) == 0)) {
-            backup_say(0, "keeping today's earlier snapshot as %s until it is a day old", aside);
-            return true;
+            if (succession->continues)
+                return backup_say(
+                    true, "keeping today's earlier snapshot as %s until it is a day old", aside);
+            return backup_say(true,
+                              "keeping today's earlier snapshot as %s until its day expires, "
+                              "because the new one may not continue it: %s",
+                              aside, succession->doubt);
         }
         if (errno != EEXIST)
             return backup_say(false, "cannot rename %s: %s", path, strerror(errno));
@@ -410,11 +467,12 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
     struct files earlier = find_snapshots(self);
     const struct file *newest = newest_until_now(earlier);
     const struct file *last_named = earlier.count ? earlier.items : NULL;
+    const char *path = path_of_day(self, time(NULL));
+    saved->succession = judge_succession(self, path, newest);
     if (!protect_if_higher(self, newest, revision) ||
         (last_named != newest && !protect_if_higher(self, last_named, revision)))
         return false;
-    const char *path = path_of_day(self, time(NULL));
-    if (!set_aside(self, path))
+    if (!set_aside(self, path, &saved->succession))
         return false;
     err result = io_rename(&io_fs_real, IO_CWD, self->unfinished, IO_CWD, path);
     if (err_ok(result))
@@ -426,7 +484,8 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
     saved->path = path;
-    return remove_oldest(self, path) && remove_superseded(self);
+    return remove_oldest(self, path) && remove_superseded(self) &&
+           remove_before_restores(self, &stock);
 }
 
 /* ── Checking ── */

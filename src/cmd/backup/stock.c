@@ -86,10 +86,12 @@ static void find_candidates(const struct stock *self, struct candidates *expired
     for (struct stock_item *item = self->items; item < self->items + self->count; item++) {
         if (item->role == STOCK_SUPERSEDED && intact_count)
             add_candidate(expired, item);
-        if (item->role != STOCK_DAILY)
+        if (item->role == STOCK_DAILY) {
+            days++;
+            days_with_today += item->day != self->today;
+        } else if (item->role != STOCK_BEFORE_RESTORE) {
             continue;
-        days++;
-        days_with_today += item->day != self->today;
+        }
         if (intact_count < (days_with_today > self->keep ? 1 : INTACT_MIN))
             intact_count += item->day <= self->today && self->is_intact(self->ctx, item->path);
         else if (self->keep)

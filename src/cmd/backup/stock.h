@@ -5,6 +5,7 @@
  *     leaves an empty file, a mark, so that the nights that fail share this allowance.
  *  2. None goes unless that frees enough.
  *  3. Two newer intact ones stay, or one if this backup would remove the old one anyway.
+ *  4. One from before a restore goes by its age, like a daily one, but counts as no day.
  *
  * Thread: a step's (backup/step.h). */
 #pragma once
@@ -14,9 +15,10 @@
 #define STOCK_LOSS_MAX 2
 
 enum stock_role {
-    STOCK_DAILY,      /* counts towards BACKUP_KEEP */
-    STOCK_SUPERSEDED, /* its day has a later one */
-    STOCK_PROTECTED,  /* the last before a fall of the revision */
+    STOCK_DAILY,          /* counts towards BACKUP_KEEP */
+    STOCK_BEFORE_RESTORE, /* its day has a later one, which may not continue it (succession.h) */
+    STOCK_SUPERSEDED,     /* its day has a later one */
+    STOCK_PROTECTED,      /* the last before a fall of the revision */
 };
 
 struct stock_item {

@@ -110,7 +110,7 @@ static bool is_same_log(const struct snapshot_position *from, const struct snaps
 {
     if (to->term == 0 && to->revision == from->revision)
         return true;
-    return to->index >= from->index &&
+    return to->revision >= from->revision && to->index >= from->index &&
            to->index - from->index >= (uint64_t)(to->revision - from->revision) &&
            (to->term == 0 || to->term >= from->term) &&
            to->compact_revision >= from->compact_revision;

@@ -22,6 +22,6 @@ MUST err snapshot_position_read(const struct snapshot_file *file,
 int snapshot_position_compare(const struct snapshot_position *a, const struct snapshot_position *b);
 
 /* Why `later` is no later state of `earlier`, for people; NULL if nothing speaks against it. Both
- * files must have passed snapshot_file_open, and `later` must not stand before `earlier`. */
+ * files must have passed snapshot_file_open. */
 const char *snapshot_lineage_break(const struct snapshot_file *earlier,
                                    const struct snapshot_file *later);

@@ -169,6 +169,22 @@ def only_an_early_deletion_is_a_loss(site):
         assert site.metric(LOST) == 0
 
 
+@both_kinds
+def one_from_before_a_restore_waits_for_its_turn(site):
+    """Another cluster with a higher revision stands for the restored one."""
+    good_s = site.nights(4)[-1].stat().st_mtime
+    with Cluster(ETCD) as other:
+        grow(other.members[0], 1, 512 * KIB)
+        grow(other.members[0], 2, 1)
+        site.settings["ETCDCTL_ENDPOINTS"] = other.endpoints()
+        site.now += 3600
+        site.run()
+        for stays in True, True, True, False:
+            site.lack(.5)
+            assert (good_s in [path.stat().st_mtime for path in site.nights(1)]) == stays
+    assert not list(site.disk.rglob("*before-restore*"))
+
+
 def a_full_xfs_rotates(member):
     """It refuses even an empty file. No member shares this disk, so nothing is reserved."""
     need("mkfs.xfs")
@@ -219,7 +235,7 @@ def main():
     if not hide_mounts():
         skip("mounts are not permitted")
     cases = [a_tight_night_costs_two_or_none, failed_nights_share_the_allowance, a_small_disk_rotates,
-             only_an_early_deletion_is_a_loss]
+             only_an_early_deletion_is_a_loss, one_from_before_a_restore_waits_for_its_turn]
     with Cluster(ETCD) as cluster:
         grow(cluster.members[0], 0, 512 * KIB)
         run_cases(cases + [a_full_xfs_rotates, sixty_nights] * bool(sys.argv[4:]), cluster.members[0], only=sys.argv[4:])
