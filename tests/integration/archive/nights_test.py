@@ -20,7 +20,7 @@ from harness.client import Client
 from harness.clock import DAY_S
 from harness.cluster import Cluster
 from harness.disks import MKFS, hide_mounts
-from harness.programs import need, run
+from harness.programs import need, preloading, run
 from harness.verdict import leave, run_cases, skip
 
 ETCD, BACKUP, CLOCK_SHIFT = map(os.path.abspath, sys.argv[1:4])
@@ -38,7 +38,7 @@ class Site:
         self.now = int(time.time()) // DAY_S * DAY_S - 100 * DAY_S + 3600
         self.settings = {"BACKUP_MEMBER_DIR": self.disk, "BACKUP_DIR": self.disk, "BACKUP_METRICS": self.metrics,
                          "ETCDCTL_ENDPOINTS": member.client, "ETCDCTL_COMMAND_TIMEOUT": "60s", "ETCDCTL_DIAL_TIMEOUT": "60s",
-                         "TZ": "UTC", "LD_PRELOAD": CLOCK_SHIFT}
+                         "TZ": "UTC", **preloading(CLOCK_SHIFT)}
         if kind == "copy":
             self.settings |= {"BACKUP_DIR": work / "local", "BACKUP_COPY_TO": self.disk}
 

@@ -13,7 +13,7 @@ from common import Hosts
 from harness import foreign, s3
 from harness.clock import DAY_S
 from harness.cluster import debian_etcdctl
-from harness.programs import run
+from harness.programs import preloading, run
 from harness.verdict import leave, run_cases, skip_part
 
 ETCD, BACKUP, CLOCK_SHIFT = map(os.path.abspath, sys.argv[1:4])
@@ -28,7 +28,7 @@ class Site:
         self.folder, self.copies = self.work / "backups", self.work / "copies"
         self.now = int(time.time()) - 100 * DAY_S
         self.settings = {"BACKUP_DIR": self.folder, "BACKUP_COPY_TO": self.copies, "BACKUP_KEEP": KEEP, "TZ": "UTC",
-                         "BACKUP_METRICS": self.work / "metrics", "LD_PRELOAD": CLOCK_SHIFT,
+                         "BACKUP_METRICS": self.work / "metrics", **preloading(CLOCK_SHIFT),
                          "ETCDCTL_ENDPOINTS": self.member.client, "ETCDCTL_COMMAND_TIMEOUT": "60s",
                          "ETCDCTL_DIAL_TIMEOUT": "60s"}
 
@@ -123,9 +123,9 @@ def etcd_without_a_bump():
         site.keeps_for_the_retention(good, site.back_up())
 
 
-def backups_of_the_previous_release():
+def backups_of_0_6_0():
     with open_site() as site:
-        previous = {"program": foreign.previous("etcd-backup")}
+        previous = {"program": foreign.program("coracle-8e56dcf") + "/etcd-backup"}
         oldest = site.night(**previous)
         site.back_up()
         good = site.back_up(**previous)
@@ -171,7 +171,7 @@ def a_lower_revision_keeps_for_good():
 
 def main():
     run_cases([two_wrong_restores_in_a_day, only_the_history_id_tells, etcd_without_a_bump,
-               backups_of_the_previous_release, the_closing_backup_is_not_copied, local_midnight_lies_between,
+               backups_of_0_6_0, the_closing_backup_is_not_copied, local_midnight_lies_between,
                a_damaged_snapshot_proves_nothing, a_lower_revision_keeps_for_good], only=sys.argv[4:])
 
 
