@@ -97,6 +97,11 @@ struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,
     return login_take_result(&self->login, &result) ? success : result;
 }
 
+void client_token_refused(struct client *self, struct bytes text)
+{
+    (void)login_note_refusal(&self->login, self->login.number, text);
+}
+
 const char *client_token(const struct client *self)
 {
     return self->login.token;

@@ -154,6 +154,9 @@ struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,
 
 /* The token that calls carry now, or NULL. Valid until the loop runs again. */
 const char *client_token(const struct client *self);
+/* A call that has borrowed that token has failed with this text. If a new login can help, the next
+ * call begins with one. */
+void client_token_refused(struct client *self, struct bytes text);
 
 /* Whether etcd's clients know the text as a named error: such are shown without their code. */
 bool client_error_known(struct bytes text);

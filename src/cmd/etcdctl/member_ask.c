@@ -74,8 +74,12 @@ struct member_status *member_ask_status(struct ctl *ctl, const Etcdserverpb__Mem
     if (!url_count || endpoint_round_begin(&other, &(struct endpoint_options){0}, &round))
         return statuses;
     endpoint_ask_all_quietly(&round, &client_maintenance_status, &request.base);
-    for (unsigned i = 0; i < round.count; i++)
+    for (unsigned i = 0; i < round.count; i++) {
         take_status(&round.answers[i], members[owners[i]]->id, arena, &statuses[owners[i]]);
+        /* A member that has begun from a snapshot knows no earlier token. */
+        if (round.answers[i].result.status == GRPC_UNAUTHENTICATED)
+            client_token_refused(ctl->client, round.answers[i].result.text);
+    }
     return statuses;
 }
 

@@ -2,6 +2,8 @@
 
 A member joins a cluster whose log holds entries that etcd has applied by other rules than ours. Under our leader it
 must reach the cluster's state. Under etcd's it cannot, and must acknowledge no write that the others drop."""
+import shutil
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import foreign
@@ -10,7 +12,7 @@ from harness.cluster import http_get
 from harness.waiting import wait_for
 
 from moving import run_named
-from pasts import Past
+from pasts import ROOT, Past
 
 REMEDY = "replace this one as docs/deploying/mixed-authentication.md describes"
 
@@ -94,6 +96,25 @@ def after_the_move(args):
         check_agrees(cluster, new)
         cluster.lead(new)
         check_agrees(cluster, cluster.replace(cluster.members[0], cluster.ours))
+
+
+def by_member_replace(args):
+    """The command has logged in before the snapshot, which carries no token."""
+    with Past(args, args.version, 3) as cluster, ThreadPoolExecutor() as pool:
+        make_disputed_past(cluster)
+        move_all(cluster, cluster.ours)
+        first, _, lost = cluster.members
+        old_id = cluster.id_of(lost)
+        lost.stop()
+        shutil.rmtree(lost.dir)
+        first.put("k")
+        command = pool.submit(cluster.tool, "etcdctl", "--endpoints", first.client, "--user", ROOT, "member", "replace",
+                              lost.name, "--wait-timeout=50s")
+        wait_for(lambda: command.done() or cluster.id_of(lost) != old_id, "the learner is added")
+        lost.state = "existing"
+        lost.start()
+        assert command.result().returncode == 0, command.result().stdout
+        check_agrees(cluster, lost)
 
 
 def after_a_move_by_0_6_0(args):
@@ -200,5 +221,5 @@ def only_a_minority_is_ahead(args):
 
 
 if __name__ == "__main__":
-    run_named(after_the_move, after_a_move_by_0_6_0, a_founder_starts_late, etcd_gets_the_same, under_etcds_leader,
-              replaced_under_0_6_0, a_majority_is_ahead, only_a_minority_is_ahead)
+    run_named(after_the_move, by_member_replace, after_a_move_by_0_6_0, a_founder_starts_late, etcd_gets_the_same,
+              under_etcds_leader, replaced_under_0_6_0, a_majority_is_ahead, only_a_minority_is_ahead)
