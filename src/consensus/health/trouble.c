@@ -31,7 +31,7 @@ static const struct row {
     {TROUBLE_AWAITS_REPAIR, NOT_HEALTHY | YIELDS, "damaged", "waits for a repair"},
     {TROUBLE_CORRUPT, NOT_HEALTHY, "corrupt", "is named by the alarm CORRUPT"},
     {TROUBLE_WRITES_DROPPED, NOT_HEALTHY | SHOULD_NOT_LEAD, "users-differ",
-     "has a lower auth revision than the majority, and refuses writes"},
+     "has a lower auth revision than its peers, and refuses writes"},
     {TROUBLE_LAGS, NOT_HEALTHY, NULL, "is behind by many entries"},
     {TROUBLE_BEHIND, NOT_HEALTHY, "behind", "is behind, or has no leader"},
     {TROUBLE_STOPPING, NO_WRITES | SHOULD_NOT_LEAD | MUST_NOT_CAMPAIGN, "behind", "is stopping"},

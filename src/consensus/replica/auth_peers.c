@@ -79,20 +79,19 @@ void auth_peers_update(struct replica *self)
             compare(self, &own, peer);
             note_report(standing, peer);
         }
-        self->auth.is_in_doubt |=
-            peer->is_ahead || peer->may_hold_grant || peer->report.revision > own.revision;
+        self->auth.is_in_doubt |= peer->is_ahead || peer->report.revision > own.revision;
         if (!peer->is_ahead)
             continue;
         ahead.items[ahead.count++] = member->id;
         voters_ahead += !member->learner;
         missed_enabling |= peer->report.enabled && !own.enabled;
     }
-    bool is_outvoted = voters_ahead > membership_voter_count(members) / 2;
+    size_t voters = membership_voter_count(members);
     standing->differs = ahead.count > 0;
-    standing->incomplete =
-        is_outvoted || (missed_enabling && !auth_user_find(&own, BYTES_LIT(AUTH_ROOT)));
+    standing->incomplete = voters_ahead > voters / 2 ||
+                           (missed_enabling && !auth_user_find(&own, BYTES_LIT(AUTH_ROOT)));
     standing->serves_nobody = standing->incomplete && missed_enabling;
-    standing->refuses_writes = is_outvoted && own.enabled;
+    standing->refuses_writes = own.enabled && voters_ahead && 2 * voters_ahead >= voters;
     if (!member_ids_equal(&ahead, &self->auth.ahead) && !self->renewal.lacks_store) {
         self->auth.ahead = ahead;
         self->history.version++;
@@ -114,19 +113,16 @@ static struct auth_peer *proposer_of(struct replica *self, uint64_t request_id)
     return count == 1 && id != self->member_id ? &peer_health_of(self, id)->auth : NULL;
 }
 
-/* The proposer had this revision before the entry's index, so lag cannot explain a higher one. */
+/* The proposer had this revision before the entry's index, so lag cannot explain a higher one. An
+ * equal one proves nothing, because a change of users may have overtaken the entry. */
 static void note_author(struct replica *self, uint64_t request_id)
 {
     const struct state_authorship author = state_authorship_of(self->state);
-    bool is_higher = author.revision > author.own_revision;
-    if (!is_higher && !(self->auth.is_in_doubt && author.revision == author.own_revision))
+    if (author.revision <= author.own_revision)
         return;
     struct auth_peer *peer = proposer_of(self, request_id);
-    if (!peer || peer->report.kind == AUTH_PEER_REPORTING)
-        return;
-    peer->is_ahead = is_higher;
-    peer->may_hold_grant = false;
-    self->auth.is_in_doubt = true;
+    if (peer && peer->report.kind != AUTH_PEER_REPORTING)
+        peer->is_ahead = self->auth.is_in_doubt = true;
 }
 
 static void note_refused_grant(struct replica *self)

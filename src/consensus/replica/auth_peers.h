@@ -16,13 +16,14 @@
  *
  * A write carries the revision of users at its member, and members with a higher one drop it:
  *
- *  5. While authentication is on, a member that is behind a majority of the voters acknowledges no
- *     change of keys or leases. It still serves reads, logins, snapshots and changes of members,
- *     and may lead, because it may be the member that is right.
+ *  5. While authentication is on, a member that is behind half of the voters or more acknowledges
+ *     no change of keys or leases, because no majority would hold it. A write without a token is no
+ *     exception: it may depend on keys that differ. The member still serves reads, logins,
+ *     snapshots and changes of members, and may lead, because it may be the one that is right.
  *  6. etcd does not report. A member of etcd is ahead if its entry carries a higher revision than
  *     we have when we apply it, or if we refuse a grant that its release accepts. A JWT carries its
  *     issuer's revision, and so proves nothing about the member that took it.
- *  7. A peer stays ahead until the contrary is proved, also across a restart of this member.
+ *  7. A peer stays ahead until its report proves the contrary, also if this member restarts.
  *
  * Thread: the core's. */
 #pragma once

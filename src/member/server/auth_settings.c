@@ -53,9 +53,9 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
             LOG_PROBLEM("users-differ"));
     if (view->auth_standing.refuses_writes && !self->said_refuses)
         LOGE(
-            "refusing writes, because most members have a higher auth revision and would drop "
-            "them; save a snapshot of this member, and replace it while a Coracle member of the "
-            "majority leads: see docs/deploying/mixed-authentication.md",
+            "refusing writes, because other members have a higher auth revision and would drop "
+            "them; save a snapshot of this member, and replace it while a correct Coracle "
+            "member leads: see docs/deploying/mixed-authentication.md",
             LOG_UINT("auth-revision", view->auth.revision), LOG_PROBLEM("users-differ"));
     if (view->auth.disputed_index && !self->said_disputed)
         LOGW(

@@ -160,9 +160,12 @@ def under_etcds_leader(args):
             second.put("k")
         new = cluster.replace(third, cluster.ours)
         check_refuses(new)
-        new.wait_for_log("refusing writes", "replace it while a Coracle member of the majority leads")
-        first.call("auth/role/add", "already exists", name="later")
-        new.revision()
+        new.wait_for_log("refusing writes", "replace it while a correct Coracle member leads")
+        first.revision()
+        with ThreadPoolExecutor(3) as pool:  # those that are overtaken carry an older revision, such as ours
+            for roles in "ab", "cde", "fg":
+                list(pool.map(lambda role: cluster.allows(first, first.token, "auth/role/add", name=role), roles))
+                check_refuses(new)
         new.stop()
         check_refuses(new.start())
         assert cluster.snapshot(new)
@@ -170,6 +173,12 @@ def under_etcds_leader(args):
         check_refuses(new)
         cluster.lead(first)
         check_agrees(cluster, cluster.replace(new, cluster.ours))
+
+
+def beside_a_lone_etcd(args):
+    with Past(args, args.version, 1) as cluster:
+        make_disputed_past(cluster)
+        check_refuses(cluster.add(cluster.ours))
 
 
 def replaced_under_0_6_0(args):
@@ -222,4 +231,4 @@ def only_a_minority_is_ahead(args):
 
 if __name__ == "__main__":
     run_named(after_the_move, by_member_replace, after_a_move_by_0_6_0, a_founder_starts_late, etcd_gets_the_same,
-              under_etcds_leader, replaced_under_0_6_0, a_majority_is_ahead, only_a_minority_is_ahead)
+              under_etcds_leader, beside_a_lone_etcd, replaced_under_0_6_0, a_majority_is_ahead, only_a_minority_is_ahead)
