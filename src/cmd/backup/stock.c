@@ -77,6 +77,20 @@ static void add_candidate(struct candidates *list, struct stock_item *item)
             (struct candidate){item, (uint64_t)status.st_blocks * S_BLKSIZE};
 }
 
+/* The day's later backups may hold only the result of a wrong restore, so they go first. */
+static void favour_those_before_restores(struct candidates *list)
+{
+    for (size_t i = 1; i < list->count; i++) {
+        const struct candidate moved = list->items[i];
+        size_t at = i;
+        for (; moved.item->role == STOCK_BEFORE_RESTORE && at > 0 &&
+               list->items[at - 1].item->day == moved.item->day;
+             at--)
+            list->items[at] = list->items[at - 1];
+        list->items[at] = moved;
+    }
+}
+
 /* The expired ones are beyond the retention even if this backup fails, so they are no loss. Without
  * that exception, a lower BACKUP_KEEP could not cure a full disk. */
 static void find_candidates(const struct stock *self, struct candidates *expired,
@@ -172,6 +186,7 @@ bool stock_make_space(const struct stock *self, const struct space *space, uint6
     struct candidates retained = {ARENA_ARRAY(self->arena, struct candidate, self->count)};
     struct candidates chosen = {ARENA_ARRAY(self->arena, struct candidate, STOCK_LOSS_MAX)};
     find_candidates(self, &expired, &retained);
+    favour_those_before_restores(&retained);
     unsigned allowance = allowance_of(self);
     uint64_t lack_bytes = take_oldest(&expired, space_lack(space, bytes));
     if (lack_bytes && !choose(retained, allowance, lack_bytes, &chosen)) {

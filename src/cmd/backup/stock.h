@@ -5,7 +5,7 @@
  *     leaves an empty file, a mark, so that the nights that fail share this allowance.
  *  2. None goes unless that frees enough.
  *  3. Two newer intact ones stay, or one if this backup would remove the old one anyway.
- *  4. One from before a restore goes by its age, like a daily one, but counts as no day.
+ *  4. One from before a restore goes as the last of its day, and counts as no day.
  *
  * Thread: a step's (backup/step.h). */
 #pragma once

@@ -21,7 +21,7 @@ OLD_COMMIT = {"0.3.0": "b46ba1e", "0.5.0": "9ad6997"}[sys.argv[2]] if sys.argv[2
 
 # The member and its backups share a disk. Older snapshots fill it, until a new one does not fit beside the reserve.
 SHARE_DISK = "mount --make-rshared /; mount --mkdir -t tmpfs -o size=1g,mode=755 tmpfs /srv/disk"
-FILL_DISK = """set -e; cd /srv/disk/backups; systemctl start etcd-backup; rm -f *.earlier-*
+FILL_DISK = """set -e; cd /srv/disk/backups; systemctl start etcd-backup; rm -f *.earlier-* *.before-restore-*
 mv *.db first; for day in 1 2 3 4 5; do cp first etcd-snapshot-2020010$day-$(hostname).db; done; rm first
 mount -o remount,size=$(($(df --output=used -k . | tail -n 1) + (128 + 6) * 1024))k /srv/disk
 """

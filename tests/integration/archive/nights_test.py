@@ -179,7 +179,7 @@ def one_from_before_a_restore_waits_for_its_turn(site):
         site.settings["ETCDCTL_ENDPOINTS"] = other.endpoints()
         site.now += 3600
         site.run()
-        for stays in True, True, True, False:
+        for stays in True, True, True, True, False:
             site.lack(.5)
             assert (good_s in [path.stat().st_mtime for path in site.nights(1)]) == stays
     assert not list(site.disk.rglob("*before-restore*"))
