@@ -31,6 +31,7 @@ struct nightly_snapshot {
     const char *path; /* NULL: not saved */
     int64_t revision;
     struct link_size size; /* of the member that sent it */
+    uint64_t history_id;   /* likewise; 0: not known */
     bool lacks_v2;
     struct succession succession; /* from the snapshot before it */
 };

@@ -4,6 +4,8 @@
  *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db.keep  empty; that copy is never removed
  *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db.before-restore
  *                                                  empty; that copy stays as long as its day does
+ *     HOST/etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-N.db.history-ID
+ *                                                  empty; only if the host keeps no snapshots
  *
  * The names hold all that rotation needs, so no copy of an earlier day has to be downloaded. */
 #include "backup/nightly.h"
@@ -30,24 +32,27 @@
 #define UNTIL_REVISION (sizeof "etcd-snapshot-YYYYMMDDTHHMMSSZ-revision-" - 1)
 #define KEEP_SUFFIX    ".keep"
 #define RESTORE_SUFFIX ".before-restore"
+#define HISTORY_INFIX  ".history-"
+#define MARK_PATTERN   NAME_PATTERN "@(" RESTORE_SUFFIX "|" HISTORY_INFIX "+([0-9a-f]))"
 
 #define BYTES_PER_TAG_BYTE 1024 /* encryption adds less than that */
 /* The metrics of a failed night must not wait for a dead bucket. */
 #define MEASURE_PATIENCE_MS 3000
+
+/* An empty object that goes with its copy. */
+struct mark {
+    const char *name;
+    struct mark *next;
+};
 
 struct copy {
     const char *name; /* without the host */
     int64_t revision, modified_s;
     int64_t made_s; /* by its name, unless the storage had it earlier */
     uint64_t size_bytes;
-    bool is_kept, is_before_restore;
+    bool is_kept;
+    struct mark *marks;
     struct copy *earlier;
-};
-
-/* A mark of a restore whose copy is gone. */
-struct stray_mark {
-    const char *name;
-    struct stray_mark *next;
 };
 
 /* The copies of one host. */
@@ -55,8 +60,8 @@ struct copies {
     struct arena *arena;
     struct objects *objects;
     const char *host;
-    struct copy *last; /* by name */
-    struct stray_mark *stray_marks;
+    struct copy *last;        /* by name */
+    struct mark *stray_marks; /* their copies are gone */
 };
 
 static atomic_bool must_stop;
@@ -89,20 +94,35 @@ static int64_t made_at(const struct objects_entry *entry)
     return entry->modified_s && entry->modified_s < named_s ? entry->modified_s : named_s;
 }
 
-static const char *restore_mark_of(const struct copies *self, const struct copy *copy)
+static void add_mark(struct arena *arena, struct mark **marks, const char *name)
 {
-    return arena_printf(self->arena, "%s" RESTORE_SUFFIX, copy->name);
+    struct mark *mark = ARENA_NEW(arena, struct mark);
+    *mark = (struct mark){arena_copy_str(arena, bytes_str(name)), *marks};
+    *marks = mark;
 }
 
-static void add_restore_mark(struct copies *self, const char *name)
+static bool has_mark(const struct copy *copy, const char *suffix)
 {
-    if (self->last && strcmp(name, restore_mark_of(self, self->last)) == 0) {
-        self->last->is_before_restore = true;
-        return;
-    }
-    struct stray_mark *mark = ARENA_NEW(self->arena, struct stray_mark);
-    *mark = (struct stray_mark){arena_copy_str(self->arena, bytes_str(name)), self->stray_marks};
-    self->stray_marks = mark;
+    for (const struct mark *mark = copy->marks; mark; mark = mark->next)
+        if (strcmp(mark->name + strlen(copy->name), suffix) == 0)
+            return true;
+    return false;
+}
+
+static err put_mark(const struct copies *self, struct copy *copy, const char *suffix)
+{
+    const char *name = arena_printf(self->arena, "%s%s", copy->name, suffix);
+    err result = objects_put(self->objects, object_name(self, name), BYTES_NONE);
+    TRY(err_is(result, ERR_EXISTS) ? OK : result);
+    add_mark(self->arena, &copy->marks, name);
+    return OK;
+}
+
+static err remove_marks(const struct copies *self, const struct mark *marks)
+{
+    for (; marks; marks = marks->next)
+        TRY(objects_delete(self->objects, object_name(self, marks->name)));
+    return OK;
 }
 
 static err add_copy(void *ctx, const struct objects_entry *entry)
@@ -111,8 +131,11 @@ static err add_copy(void *ctx, const struct objects_entry *entry)
     if (self->last &&
         strcmp(entry->name, arena_printf(self->arena, "%s" KEEP_SUFFIX, self->last->name)) == 0)
         self->last->is_kept = true;
-    if (!entry->is_folder && fnmatch(NAME_PATTERN RESTORE_SUFFIX, entry->name, FNM_EXTMATCH) == 0)
-        add_restore_mark(self, entry->name);
+    if (!entry->is_folder && fnmatch(MARK_PATTERN, entry->name, FNM_EXTMATCH) == 0) {
+        bool has_copy =
+            self->last && strncmp(entry->name, self->last->name, strlen(self->last->name)) == 0;
+        add_mark(self->arena, has_copy ? &self->last->marks : &self->stray_marks, entry->name);
+    }
     if (entry->is_folder || fnmatch(NAME_PATTERN, entry->name, FNM_EXTMATCH) != 0)
         return OK;
     struct copy *copy = ARENA_NEW(self->arena, struct copy);
@@ -295,9 +318,9 @@ static struct stock stock_of(const struct copies *self, uint64_t keep)
         int32_t day = stock_day_of(copy->name);
         enum stock_role role = STOCK_PROTECTED;
         if (!copy->is_kept) {
-            role = day != counted_day        ? STOCK_DAILY
-                   : copy->is_before_restore ? STOCK_BEFORE_RESTORE
-                                             : STOCK_SUPERSEDED;
+            role = day != counted_day               ? STOCK_DAILY
+                   : has_mark(copy, RESTORE_SUFFIX) ? STOCK_BEFORE_RESTORE
+                                                    : STOCK_SUPERSEDED;
             counted_day = day;
         }
         stock.items[stock.count++] = (struct stock_item){full_name(self, copy->name), role, day,
@@ -337,26 +360,44 @@ static err protect_if_higher(const struct copies *self, struct copy *copy, int64
     return OK;
 }
 
+static const char *history_suffix(const struct copies *self, const struct nightly_snapshot *saved)
+{
+    return arena_printf(self->arena, HISTORY_INFIX "%016" PRIx64, saved->history_id);
+}
+
+/* A host that backs up often and keeps no snapshot has nothing else to compare, and would keep
+ * every copy. A failure costs only the space of one. */
+static void note_history(const struct copies *self, const char *new_name,
+                         const struct nightly_snapshot *saved)
+{
+    const struct copy *last = self->last;
+    if (saved->history_id && !saved->succession.has_earlier && last &&
+        (stock_day_of(last->name) == stock_day_of(new_name) ||
+         has_mark(last, history_suffix(self, saved))))
+        (void)put_mark(self, &(struct copy){.name = new_name}, history_suffix(self, saved)).code;
+}
+
 /* The verdict on the previous snapshot holds only for a copy of that very snapshot. After a failed
  * upload, the last copy is of an older one. */
 static bool is_continued(const struct copies *self, const struct copy *copy,
-                         const struct succession *succession)
+                         const struct nightly_snapshot *saved)
 {
+    const struct succession *succession = &saved->succession;
+    if (!succession->has_earlier)
+        return has_mark(copy, history_suffix(self, saved));
     return succession->continues && copy->revision == succession->revision &&
            (strcmp(full_name(self, copy->name), succession->copy) == 0 ||
             has_digest(self, copy->name, bytes_of(succession->digest, sizeof succession->digest)));
 }
 
 static err protect_if_restored(const struct copies *self, struct copy *copy, const char *new_name,
-                               const struct succession *succession)
+                               const struct nightly_snapshot *saved)
 {
-    if (!copy || copy->is_kept || copy->is_before_restore || strcmp(copy->name, new_name) == 0 ||
-        stock_day_of(copy->name) != stock_day_of(new_name) || is_continued(self, copy, succession))
+    if (!copy || copy->is_kept || has_mark(copy, RESTORE_SUFFIX) ||
+        strcmp(copy->name, new_name) == 0 || stock_day_of(copy->name) != stock_day_of(new_name) ||
+        is_continued(self, copy, saved))
         return OK;
-    err result =
-        objects_put(self->objects, object_name(self, restore_mark_of(self, copy)), BYTES_NONE);
-    TRY(err_is(result, ERR_EXISTS) ? OK : result);
-    copy->is_before_restore = true;
+    TRY(put_mark(self, copy, RESTORE_SUFFIX));
     backup_say(0,
                "keeping %s until its day expires, because the cluster may have been restored since",
                full_name(self, copy->name));
@@ -371,10 +412,8 @@ static err protect(const struct copies *self, const char *new_name,
         newest = newest->earlier;
     TRY(protect_if_higher(self, newest, saved->revision));
     TRY(protect_if_higher(self, self->last, saved->revision));
-    TRY(protect_if_restored(self, newest, new_name, &saved->succession));
-    return newest == self->last
-               ? OK
-               : protect_if_restored(self, self->last, new_name, &saved->succession);
+    TRY(protect_if_restored(self, newest, new_name, saved));
+    return newest == self->last ? OK : protect_if_restored(self, self->last, new_name, saved);
 }
 
 /* Keeps young copies, and the last copy of each other day until `keep` days have one. Those days
@@ -392,18 +431,15 @@ static err remove_oldest(const struct copies *self, const char *new_name, uint64
             last_kept = copy->name;
             continue;
         }
-        if (is_young(copy) || (has_successor && copy->is_before_restore))
+        if (is_young(copy) || (has_successor && has_mark(copy, RESTORE_SUFFIX)))
             continue;
         TRY(objects_delete(self->objects, object_name(self, copy->name)));
         backup_say(0, "removed %s: %s", full_name(self, copy->name),
                    has_successor ? "its day has a later copy"
                                  : arena_printf(self->arena, "BACKUP_KEEP is %" PRIu64, keep));
-        if (copy->is_before_restore)
-            TRY(objects_delete(self->objects, object_name(self, restore_mark_of(self, copy))));
+        TRY(remove_marks(self, copy->marks));
     }
-    for (const struct stray_mark *mark = self->stray_marks; keep && mark; mark = mark->next)
-        TRY(objects_delete(self->objects, object_name(self, mark->name)));
-    return OK;
+    return keep ? remove_marks(self, self->stray_marks) : OK;
 }
 
 static err stop_reading(void *ctx, struct bytes piece)
@@ -471,6 +507,7 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
         return false;
     if (saved->path)
         succession_note_copy(saved->path, full_name(&copies, name));
+    note_history(&copies, name, saved);
     if (space.folder)
         stock_remove_marks(&stock);
     printf("Snapshot copied to %s\n", full_name(&copies, name));

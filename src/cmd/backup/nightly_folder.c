@@ -263,7 +263,7 @@ static bool save_unfinished(const struct nightly *self, struct nightly_snapshot 
 {
     AUTO(space_guard_done) struct space_guard guard = {space_of(self->dir, saved->size.used_bytes)};
     struct download download = {self, &guard};
-    uint64_t history_id = ask_history(self->ctl);
+    saved->history_id = ask_history(self->ctl);
     unlink(self->unfinished); /* an invalid one from another member would count as used space */
     int code = snapshot_save_quietly(self->ctl, self->unfinished, prepare_disk, &download);
     if (code && download.has_paused) { /* the member or a proxy may have ended the silent call */
@@ -278,7 +278,7 @@ static bool save_unfinished(const struct nightly *self, struct nightly_snapshot 
     if (reason)
         return backup_say(false, "no valid snapshot from %s: %s",
                           self->ctl->options.endpoints.items[0], reason);
-    succession_note_history(self->unfinished, history_id);
+    succession_note_history(self->unfinished, saved->history_id);
     return true;
 }
 

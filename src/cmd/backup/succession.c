@@ -44,7 +44,8 @@ static const char *doubt_of_ids(const char *earlier_path, const char *later_path
 struct succession succession_judge(const char *earlier_path, const char *later_path,
                                    struct arena *arena)
 {
-    struct succession found = {.doubt = doubt_of_ids(earlier_path, later_path, arena)};
+    struct succession found = {.has_earlier = true,
+                               .doubt = doubt_of_ids(earlier_path, later_path, arena)};
     if (found.doubt)
         return found;
     AUTO(snapshot_file_close) struct snapshot_file earlier = {0};

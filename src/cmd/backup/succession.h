@@ -1,6 +1,6 @@
 /* Whether a nightly backup can stand in for the one before it. A day keeps only its last backup,
- * which is safe only if the cluster was not restored in between. This file alone decides that, for
- * snapshots and for their copies. In doubt, the answer is no.
+ * which is safe only if the cluster was not restored in between. This file decides that for
+ * snapshots, and their copies follow it. In doubt, the answer is no.
  *
  * A snapshot's format has no place for the history ID, so its file gets extended attributes:
  *
@@ -17,6 +17,7 @@
 #include "state/snapshot.h"
 
 struct succession {
+    bool has_earlier; /* an earlier snapshot was at hand */
     bool continues;
     const char *doubt; /* why not, for people */
 

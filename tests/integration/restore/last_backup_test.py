@@ -142,6 +142,25 @@ def the_closing_backup_is_not_copied():
         site.keeps_for_the_retention(good, site.back_up())
 
 
+def the_host_keeps_no_snapshot():
+    """As in a container. Only the first copy lacks a history ID, because it could have been the day's only one."""
+    def copy_of(backup):
+        site.newest.unlink()
+        return backup[1]
+
+    with open_site() as site:
+        oldest = site.night()
+        first, _, second = copy_of(oldest), copy_of(site.back_up()), copy_of(site.back_up())
+        _, good = copy_of(site.night()), copy_of(site.back_up())
+        site.restore(oldest, bump=10**6)
+        _, last = copy_of(site.back_up()), copy_of(site.back_up())
+        site.now += DAY_S
+        newest = copy_of(site.night())
+        assert site.listed() == {first, second, good, last, newest}
+        nights = {copy_of(site.night()) for _ in range(KEEP)}
+        assert {str(path).split(".history-")[0] for path in site.copies.glob("*/*")} == nights
+
+
 def local_midnight_lies_between():
     """The copies share a day, and the snapshots do not."""
     with open_site() as site:
@@ -172,7 +191,8 @@ def a_lower_revision_keeps_for_good():
 def main():
     run_cases([two_wrong_restores_in_a_day, only_the_history_id_tells, etcd_without_a_bump,
                backups_of_0_6_0, the_closing_backup_is_not_copied, local_midnight_lies_between,
-               a_damaged_snapshot_proves_nothing, a_lower_revision_keeps_for_good], only=sys.argv[4:])
+               a_damaged_snapshot_proves_nothing, a_lower_revision_keeps_for_good, the_host_keeps_no_snapshot],
+              only=sys.argv[4:])
 
 
 if __name__ == "__main__":
