@@ -90,6 +90,8 @@ void own_history_init(struct replica *self, const struct replica_config *config)
     own->known.is_rolled_back = start->is_rolled_back;
     if (start->hard_state.term == HISTORY_FIRST_TERM)
         own->new_until_ms = config->now_ms + NEW_MS;
+    if (own->known.is_fenced)
+        raft_hold_elections(self->raft, true);
     read_logged(self);
 }
 
@@ -241,7 +243,7 @@ static bool note_stranger(struct replica *self, uint64_t id)
 
 bool replica_sees_split_brain(const struct replica *self)
 {
-    return self->history.is_fenced || self->now_ms < self->history.split_until_ms;
+    return self->history.known.is_fenced || self->now_ms < self->history.split_until_ms;
 }
 
 static enum replica_verdict refuse(struct replica *self)
@@ -321,25 +323,26 @@ static bool is_older_copy_of(struct replica *self, const struct history *theirs)
 }
 
 /* Its cluster would never get the writes that an older copy acknowledges. An original that has been
- * idle since it was cloned looks the same, so nothing is recorded. Nor does the member exit,
- * because it could lead again after its restart. */
+ * idle since it was cloned looks the same, so the member is not marked as lost, and keeps its data.
+ * The fence is stored, because after a restart the member would lead before its peers call. */
 static void fence(struct replica *self)
 {
-    self->history.is_fenced = true;
+    self->history.known.is_fenced = true;
+    self->history.version++;
     raft_hold_elections(self->raft, true);
     raft_step_down(self->raft);
 }
 
 bool replica_is_fenced(const struct replica *self)
 {
-    return self->history.is_fenced;
+    return self->history.known.is_fenced;
 }
 
 /* theirs is NULL if the call is a leader's raft message. */
 static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
                                            const struct history *theirs)
 {
-    if (self->history.is_fenced)
+    if (self->history.known.is_fenced)
         return refuse_and_alert(self);
     bool lives = !theirs || theirs->has_leader || self->now_ms < self->history.new_until_ms;
     unsigned facts = (has_always_been_alone(self) ? IS_FOUNDER : 0) |

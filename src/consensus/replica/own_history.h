@@ -37,7 +37,6 @@ struct own_history {
     uint64_t split_until_ms;      /* replica_sees_split_brain */
     bool has_seen_all;            /* rule 1, and no entry had an ID */
     bool has_met_another;         /* history, in this life */
-    bool is_fenced;               /* replica_is_fenced */
     bool began_empty;
     bool wants_probe;
 };

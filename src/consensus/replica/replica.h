@@ -163,7 +163,7 @@ bool replica_is_rolled_back(const struct replica *self);
 /* True if this member has lately refused a leader, or a caller that is none of its members. */
 bool replica_sees_split_brain(const struct replica *self);
 /* True if this member seems to be a copy from before its cluster grew from one member. It then does
- * not lead until its next start. replica_peer_history finds that out. */
+ * not lead until a start with --force-new-cluster. replica_peer_history finds that out. */
 bool replica_is_fenced(const struct replica *self);
 /* A caller took this member for one of its own cluster, and was refused for its other data. A lone
  * member has no peer to probe, so it learns of a split brain only in this way. */

@@ -104,6 +104,7 @@ static err end_history(struct boot *self, const struct boot_config *config, cons
     history->id = 0;
     history->id_index = self->log_recovery.last_index;
     history->is_forced = true;
+    history->is_fenced = false;
     err e = store_history_write(config->fs, dir, self->log_id, history);
     if (err_is(e, ERR_DISK_FULL))
         e = store_history_remove(config->fs, dir);

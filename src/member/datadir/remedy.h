@@ -31,4 +31,5 @@
 const char *remedy_of(err e);
 #define REMEDY_FENCED                                                                              \
     "Replace this member with `etcdctl member replace`. If the members that contact it belong to " \
-    "its clone, stop them and restart this member instead."
+    "its clone, start this member once with `etcd --force-new-cluster` instead: it keeps all its " \
+    "data."

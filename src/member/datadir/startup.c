@@ -149,6 +149,10 @@ static err run(struct start *self)
     if (settings->force_new_cluster && (marker == MARKER_DOUBTED || marker == MARKER_LOST))
         TRY(check(self, replacement_mark_remove(self->fs, self->data_dir),
                   "cannot remove " REPLACEMENT_MARK_NAME " in", boot->member_dir));
+    if (boot->start.history.is_fenced && !self->config.is_tool)
+        LOGE("this member was found to be an older copy, and still does not lead",
+             LOG_HEX("local-member-id", boot->member_id), LOG_STR("way-out", REMEDY_FENCED),
+             LOG_PROBLEM("reverted-founder"));
     if (!self->config.is_tool)
         TRY(force_mark_set(boot, files, settings->force_new_cluster, self->reason));
     return boot_fill_start(boot, self->reason);

@@ -11,7 +11,7 @@
 #define GROUP_NUMBERS_MIN 5 /* between two commas of the text */
 #define GROUP_NUMBERS     11
 
-enum { FLAG_FORCED = 1, FLAG_HAS_LEADER = 2, FLAG_ROLLED_BACK = 4 };
+enum { FLAG_FORCED = 1, FLAG_HAS_LEADER = 2, FLAG_ROLLED_BACK = 4, FLAG_FENCED = 8 };
 enum { FLAG_DISPUTED = 1, FLAG_LOGGED = 2 };
 
 /* ── Entries ────────────────────────────────────────────────────────────────────────────────── */
@@ -171,9 +171,9 @@ bool history_dispute(struct history *self, const struct history *other)
 const char *history_format(const struct history *self, char text[HISTORY_TEXT_BYTES])
 {
     int flags = (self->is_forced ? FLAG_FORCED : 0) | (self->has_leader ? FLAG_HAS_LEADER : 0) |
-                (self->is_rolled_back ? FLAG_ROLLED_BACK : 0);
-    int len = snprintf(text, HISTORY_TEXT_BYTES, "%" PRIx64 "-%" PRIx64 "-%d-%" PRIx64 "-%" PRIx64,
-                       self->id, self->id_index, flags, self->index, self->term);
+                (self->is_rolled_back ? FLAG_ROLLED_BACK : 0) | (self->is_fenced ? FLAG_FENCED : 0);
+    int len = snprintf(text, HISTORY_TEXT_BYTES, "%" PRIx64 "-%" PRIx64 "-%x-%" PRIx64 "-%" PRIx64,
+                       self->id, self->id_index, (unsigned)flags, self->index, self->term);
     const struct entry_digest digests[] = {self->newest, self->disputed};
     for (unsigned i = 0; i < 2 && (self->newest.index || self->disputed.index); i++)
         len += snprintf(text + len, (size_t)(HISTORY_TEXT_BYTES - len),
@@ -219,6 +219,7 @@ err history_parse(struct bytes text, struct history *ret_history)
     struct history self = {.id = n[0],
                            .id_index = n[1],
                            .is_forced = n[2] & FLAG_FORCED,
+                           .is_fenced = n[2] & FLAG_FENCED,
                            .has_leader = n[2] & FLAG_HAS_LEADER,
                            .index = n[3],
                            .term = n[4],

@@ -21,8 +21,9 @@
  *
  *     ID-ID_INDEX-FLAGS-INDEX-TERM[-NEWEST-DISPUTED]{,INDEX-TERM-PRIOR_TERM-CRC-FLAGS}
  *
- * NEWEST and DISPUTED are INDEX-TERM-CRC. The first flags are 1 for is_forced, 2 for has_leader
- * and 4 for is_rolled_back. Those of a term start are 1 for is_disputed and 2 for one of `logged`.
+ * NEWEST and DISPUTED are INDEX-TERM-CRC. The first flags are 1 for is_forced, 2 for has_leader,
+ * 4 for is_rolled_back and 8 for is_fenced. Those of a term start are 1 for is_disputed and 2 for
+ * one of `logged`.
  *
  * Thread: any.  Owns: nothing. */
 #pragma once
@@ -57,6 +58,7 @@ struct history {
     uint64_t id;          /* 0: not known */
     uint64_t id_index;    /* entries up to here cannot change the ID, if they are applied again */
     bool is_forced;       /* it began with --force-new-cluster */
+    bool is_fenced;       /* other members have continued it without this one */
     uint64_t index, term; /* of the newest applied entry; term 0: not known */
     unsigned start_count;
     struct term_start starts[HISTORY_TERMS_MAX]; /* oldest first */

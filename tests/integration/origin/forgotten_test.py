@@ -64,19 +64,36 @@ def emptied_host_has_served_clients():
         refused(first, MARKER)
 
 
+def assert_fenced(first):
+    assert shown(first)[0] == 4
+    assert error_of(Client(first).put, b"key", timeout=2, wait=True)  # longer than an election would take
+    wait_for(lambda: first.metric(ALERT), "the alert")
+    assert http_get("http://%s/readyz" % first.client)[0] == 503
+    assert TOOLS.status(TOOLS.save(first, first.dir + ".db"))["revision"] == 4
+
+
 def first_host_goes_back_to_when_it_was_alone():
     """To the member, this is the same as if the others had been added to its clone while it was stopped."""
     with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
         first, others = revert_founder(cluster, ETCD)
-        first.start().wait_for_log("is an older copy", "has newer data", "restart this member")
+        first.start().wait_for_log("is an older copy", "has newer data", "--force-new-cluster")
         for member in others:
             member.kill()
-        assert error_of(Client(first).put, b"key", timeout=2, wait=True)  # longer than an election would take
-        wait_for(lambda: first.metric(ALERT), "the alert")
-        assert http_get("http://%s/readyz" % first.client)[0] == 503
-        assert shown(first)[0] == 4
+        assert_fenced(first)
+        first.kill()
+        first.start().wait_for_log("still does not lead", "--force-new-cluster")
+        assert_fenced(first)
         first.stop()
-        assert write(first.start(), 1) == 5 and not is_marked(first)
+        for member in others:
+            member.start()
+        write(wait_leader(others), 1)
+        for revision, flags in (5, ["--force-new-cluster"]), (6, []):
+            since, first.flags = first.log_size(), flags
+            first.start()
+            for member in others:
+                first.wait_for_log(OTHER_HISTORY, membership.id_of(member, member), since=since)
+            assert write(first, 1) == revision and not is_marked(first)
+            first.stop()
 
 
 def restored_alone(founders=1):
