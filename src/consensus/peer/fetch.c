@@ -41,6 +41,7 @@ static err parse(struct peer_fetch *self, const struct peer_conn *conn,
     }
     TRY(id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &result->cluster_id));
     result->origin = origin_parse(peer_conn_header(conn, ORIGIN_HEADER));
+    (void)id_parse(peer_conn_header(conn, TOKEN_HEADER), &result->token_digest).code;
     result->applied_index = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
     result->learners = learner_report_read(peer_conn_header(conn, LEARNER_REPORT_HEADER));
     return peer_members_parse(body, &self->arena, &result->members, &result->member_count);

@@ -96,6 +96,7 @@ static err copy_config(struct peers *self, const struct peers_config *config)
     id_text(self->cluster_id, self->cluster_text);
     self->origin = config->origin;
     origin_format(self->origin, self->origin_text);
+    id_text(config->token_digest, self->token_text);
     self->dial_timeout_ms = config->dial_timeout_ms;
     self->read_timeout_ms = config->read_timeout_ms ? config->read_timeout_ms : TIMEOUT_MS;
     self->write_timeout_ms = config->write_timeout_ms ? config->write_timeout_ms : TIMEOUT_MS;

@@ -198,6 +198,7 @@ struct peers_config {
     uint64_t member_id;
     uint64_t cluster_id;
     struct origin origin;
+    uint64_t token_digest;        /* of --initial-cluster-token, told with the list of members */
     const char *const *peer_urls; /* our own, told to others; copied */
     size_t peer_url_count;
     const char *server_version;      /* "3.7.1"; copied */

@@ -32,6 +32,7 @@
 
 #define ORIGIN_HEADER  "X-Coracle-Origin"
 #define HISTORY_HEADER "X-Coracle-History"
+#define TOKEN_HEADER   "X-Coracle-Token-Digest"
 /* Its sender can read a snapshot in the form of state/snapshot_stream.h. */
 #define SNAPSHOT_HEADER "X-Coracle-Snapshot"
 #define SNAPSHOT_STREAM "stream-1"
@@ -160,6 +161,7 @@ struct peers {
     char cluster_text[ID_TEXT_MAX];
     struct origin origin;
     char origin_text[ORIGIN_TEXT_BYTES];
+    char token_text[ID_TEXT_MAX];
     char history_text[HISTORY_TEXT_BYTES];
     char *urls_text; /* joined by commas */
     char server_version_text[32];

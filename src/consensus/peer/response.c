@@ -30,6 +30,8 @@ static void respond(struct peers *self, struct http_exchange *exchange, unsigned
         headers[n++] =
             (struct http_header){BYTES_LIT(AUTH_REPORT_HEADER),
                                  auth_report_write(self->handler.view(self->ctx), report)};
+    if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/members")))
+        headers[n++] = (struct http_header){BYTES_LIT(TOKEN_HEADER), bytes_str(self->token_text)};
     char learners[LEARNER_REPORT_TEXT_BYTES];
     if (bytes_equal(http_exchange_target(exchange), BYTES_LIT("/raft/probing")) ||
         bytes_equal(http_exchange_target(exchange), BYTES_LIT("/members")))

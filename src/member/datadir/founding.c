@@ -54,3 +54,8 @@ err founding_entries(const struct membership *members, struct arena *arena,
     *ret_entries = entries;
     return OK;
 }
+
+uint64_t founding_token_digest(const struct config *config)
+{
+    return member_id_initial(&BYTES_LIT("token"), 1, bytes_str(config->initial_cluster_token));
+}

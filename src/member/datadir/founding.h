@@ -23,3 +23,5 @@ MUST err founding_of(const struct config *config, struct arena *arena,
  * Fails: ERR_LIMIT if a member's URLs are too long. */
 MUST err founding_entries(const struct membership *members, struct arena *arena,
                           struct raft_entry **ret_entries);
+/* Lets members compare their --initial-cluster-token without sending it. */
+uint64_t founding_token_digest(const struct config *config);

@@ -182,6 +182,8 @@ static err find_import(struct observation *self)
                                    .store_index = boot->store_index,
                                    .frame_index = boot->store.recovery.frame.index,
                                    .arena = &boot->arena};
+    /* etcd has continued the same log. A new ID would set earlier copies and backups apart. */
+    self->import.build.history = boot->start.history;
     err e = import_find(&self->import, reason);
     note(self, FACT_ETCD_IS_NEWER, self->import.index);
     if (err_is(e, ERR_CORRUPT) && self->import.index > boot->log_recovery.last_index &&
@@ -360,14 +362,15 @@ static enum start_peers ask_as_empty(struct observation *self)
     bool bootstraps = self->facts.flags & FACT_BOOTSTRAPS;
     survey->cluster_id = self->founding.cluster_id;
     survey->member_id = self->founding.member_id;
+    survey->token_digest = bootstraps ? founding_token_digest(survey->config) : 0;
     survey->needs_quorum = !bootstraps;
     if (self->config->may_ask)
         survey_run(survey, (struct text_list){0});
     const struct membership *members = survey->newest ? survey->newest->members : NULL;
     const struct member *own = members ? survey_find_own(survey, members) : NULL;
     bool is_founder = own && own->id == survey->member_id;
-    bool is_other = bootstraps && members && !is_founder &&
-                    survey->newest->result.cluster_id != survey->cluster_id;
+    bool is_other =
+        bootstraps && members && !is_founder && !survey_is_own_cluster(survey, survey->newest);
     note(self, FACT_OTHER_CLUSTER, is_other);
     self->listed_id = own ? own->id : 0;
     /* A learner whose settings would bootstrap is a successor that has lost its disk again. */

@@ -53,7 +53,7 @@ enum start_flag {
     FACT_RECEIVED = 1 << 8,         /* the log has recorded a store that is still staged */
     FACT_LOG_SUFFICES = 1 << 9,     /* it reaches back to entry 1, or to etcd's db */
     FACT_PEERS_SUFFICE = 1 << 10,   /* the others can send a store (replica/renewal.h) */
-    FACT_OTHER_CLUSTER = 1 << 11,   /* only members with another cluster ID answer */
+    FACT_OTHER_CLUSTER = 1 << 11,   /* only members of another cluster answer (survey.h) */
     FACT_REPAIRED_LATELY = 1 << 12, /* repair_record.h */
     FACT_CLAIM_ACCEPTED = 1 << 13,  /* just now, and for these same files */
     FACT_END = 1 << 14

@@ -95,6 +95,13 @@ const struct member *survey_find_own(const struct survey *self, const struct mem
     return own ?: find_at(self, members, &self->config->advertise_peer_urls);
 }
 
+bool survey_is_own_cluster(const struct survey *self, const struct survey_answer *answer)
+{
+    return answer->result.cluster_id == self->cluster_id ||
+           (self->token_digest && answer->result.token_digest == self->token_digest &&
+            member_has_run(survey_find_own(self, answer->members)));
+}
+
 static struct survey_answer *answer_at(const struct survey *self, const char *url)
 {
     for (size_t i = 0; i < self->count; i++)
@@ -158,8 +165,9 @@ static void plan_listed(struct survey *self, const struct membership *members)
 static bool is_newer(const struct survey *self, const struct survey_answer *answer)
 {
     const struct peer_fetch_result *a = &answer->result, *b = &self->newest->result;
-    if ((a->cluster_id == self->cluster_id) != (b->cluster_id == self->cluster_id))
-        return a->cluster_id == self->cluster_id;
+    bool is_own = survey_is_own_cluster(self, answer);
+    if (is_own != survey_is_own_cluster(self, self->newest))
+        return is_own;
     if (a->applied_index != b->applied_index)
         return a->applied_index > b->applied_index;
     const struct member *own = survey_find_own(self, answer->members),

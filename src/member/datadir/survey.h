@@ -28,6 +28,7 @@ struct survey {
     const struct config *config;
     struct cluster_list list;       /* --initial-cluster; empty with --join */
     uint64_t cluster_id, member_id; /* as files or settings have them; 0: not known */
+    uint64_t token_digest;          /* of settings that would bootstrap; else 0 */
     bool needs_quorum;              /* wait for slow members until survey_has_quorum */
     struct survey_answer *answers;
     size_t count;
@@ -43,6 +44,10 @@ struct survey_answer survey_ask(const struct survey *self, enum peer_fetch_what 
 
 /* The member that has our ID, or else our peer URLs; NULL if there is none. */
 const struct member *survey_find_own(const struct survey *self, const struct membership *members);
+/* Whether the answer, which has a list, is from this member's cluster. A restore or a changed peer
+ * URL gives a cluster other IDs than its settings would. So a peer also counts if its settings have
+ * our token, and a member has run at our URLs. Only a new token means a new cluster. */
+bool survey_is_own_cluster(const struct survey *self, const struct survey_answer *answer);
 /* Whether the list has this member, and it forms a quorum with those that have answered. */
 bool survey_has_quorum(const struct survey *self, const struct membership *members);
 /* The name of another member of --initial-cluster that has not answered; NULL if all have. */

@@ -5,6 +5,7 @@
 #include "base/units.h"
 #include "config/config.h"
 #include "credentials/token_options.h"
+#include "datadir/founding.h"
 #include "peer/chart.h"
 
 #define MIN_CLUSTER_VERSION     "3.0.0"
@@ -81,6 +82,7 @@ static struct peers_config peers_of(const struct config *config, struct arena *a
         .server_version = ETCD_VERSION,
         .min_cluster_version = MIN_CLUSTER_VERSION,
         .dial_timeout_ms = 1000 + config->election_timeout_ms,
+        .token_digest = founding_token_digest(config),
         .read_timeout_ms = (uint64_t)config->raft_read_timeout_ns / NS_PER_MS,
         .write_timeout_ms = (uint64_t)config->raft_write_timeout_ns / NS_PER_MS};
 }
