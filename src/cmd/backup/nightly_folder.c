@@ -8,6 +8,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
+#include "offline/snapshot_lineage.h"
 #include "snapshot/snapshot.h"
 
 #include <errno.h>
@@ -278,7 +279,7 @@ static bool save_unfinished(const struct nightly *self, struct nightly_snapshot 
     if (reason)
         return backup_say(false, "no valid snapshot from %s: %s",
                           self->ctl->options.endpoints.items[0], reason);
-    succession_note_history(self->unfinished, saved->history_id);
+    snapshot_lineage_note_history(self->unfinished, saved->history_id);
     return true;
 }
 

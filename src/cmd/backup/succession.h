@@ -4,7 +4,7 @@
  *
  * A snapshot's format has no place for the history ID, so its file gets extended attributes:
  *
- *     user.coracle.history    the history ID, in 16 hex digits
+ *     user.coracle.history    the history ID (offline/snapshot_lineage.h)
  *     user.coracle.copy       the full name of its verified copy
  *
  * Both may be missing: etcd has no ID, 0.6.0 wrote no attributes, and some filesystems take none.
@@ -27,8 +27,7 @@ struct succession {
     uint8_t digest[SNAPSHOT_DIGEST_BYTES];
 };
 
-/* An ID of 0 is not known. Neither call reports a failure. */
-void succession_note_history(const char *path, uint64_t history_id);
+/* Reports no failure. */
 void succession_note_copy(const char *path, const char *copy);
 /* Reads both snapshots whole. */
 struct succession succession_judge(const char *earlier_path, const char *later_path,

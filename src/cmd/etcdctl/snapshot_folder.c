@@ -152,7 +152,7 @@ static long date_in(const char *name)
     return 0;
 }
 
-/* Compactions can wipe out every other trace of a restore to an older revision. */
+/* In files without a history ID, compactions can wipe out every other trace of a restore. */
 static const char *doubt_of_dates(const struct folder *self, const struct backup *newest)
 {
     long date = date_in(newest->name);
@@ -170,8 +170,8 @@ static const char *break_between(const struct folder *self, const struct backup 
                                  const struct backup *later)
 {
     struct snapshot_file from = {0}, to = {0};
-    const char *why = NULL;
-    if (err_ok(snapshot_file_open(&from, earlier->path, self->arena, &why)) &&
+    const char *why = snapshot_lineage_other_history(earlier->path, later->path, self->arena);
+    if (!why && err_ok(snapshot_file_open(&from, earlier->path, self->arena, &why)) &&
         err_ok(snapshot_file_open(&to, later->path, self->arena, &why)))
         why = snapshot_lineage_break(&from, &to);
     snapshot_file_close(&from);

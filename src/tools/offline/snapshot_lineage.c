@@ -1,7 +1,14 @@
 #include "offline/snapshot_lineage.h"
 
 #include "revlog/revision_key.h"
+#include "state/ids.h"
 #include "state/snapshot_load.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/xattr.h>
+
+#define HISTORY_ATTRIBUTE "user.coracle.history"
 
 err snapshot_position_read(const struct snapshot_file *file, struct snapshot_position *ret_position)
 {
@@ -131,4 +138,30 @@ const char *snapshot_lineage_break(const struct snapshot_file *earlier,
         return "their places in the log do not fit their revisions, so the cluster was restored "
                "between them";
     return NULL;
+}
+
+void snapshot_lineage_note_history(const char *path, uint64_t history_id)
+{
+    char text[ID_TEXT_MAX];
+    (void)snprintf(text, sizeof(text), "%016" PRIx64, history_id);
+    if (history_id)
+        (void)lsetxattr(path, HISTORY_ATTRIBUTE, text, strlen(text), 0);
+}
+
+static uint64_t noted_history(const char *path)
+{
+    char text[ID_TEXT_MAX];
+    uint64_t id;
+    ssize_t len = getxattr(path, HISTORY_ATTRIBUTE, text, sizeof(text));
+    return len > 0 && err_ok(id_parse(bytes_of(text, (size_t)len), &id)) ? id : 0;
+}
+
+const char *snapshot_lineage_other_history(const char *earlier_path, const char *later_path,
+                                           struct arena *arena)
+{
+    uint64_t from = noted_history(earlier_path), to = noted_history(later_path);
+    if (!from || !to || from == to)
+        return NULL;
+    return arena_printf(arena, "the history ID has changed from %016" PRIx64 " to %016" PRIx64,
+                        from, to);
 }

@@ -25,3 +25,11 @@ int snapshot_position_compare(const struct snapshot_position *a, const struct sn
  * files must have passed snapshot_file_open. */
 const char *snapshot_lineage_break(const struct snapshot_file *earlier,
                                    const struct snapshot_file *later);
+
+/* Records the history ID in the file's extended attribute user.coracle.history, as 16 hex digits,
+ * unless the ID is 0 or the file system takes no attributes. */
+void snapshot_lineage_note_history(const char *path, uint64_t history_id);
+/* As snapshot_lineage_break, by those records. Equal IDs prove nothing, because members whose disks
+ * were rolled back keep their ID. */
+const char *snapshot_lineage_other_history(const char *earlier_path, const char *later_path,
+                                           struct arena *arena);

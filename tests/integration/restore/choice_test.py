@@ -14,7 +14,7 @@ from harness.client import Client
 from harness.cluster import debian_etcd
 from harness.faults import SYNC, Orders
 from harness.programs import clean_environment, run
-from harness.verdict import leave
+from harness.verdict import leave, skip_part
 from harness.waiting import wait_for
 
 THREE = "m0=%s,second=http://127.0.0.1:1,third=http://127.0.0.1:2"
@@ -98,6 +98,18 @@ def check_one_history(operator):
         assert "--backup-dir" in operator.refuses("may be newer", {"good.db": second, "broken.db": broken})
     operator.refuses("there is no snapshot", {"README": b"text"})
     return first, second, third
+
+
+def check_history_ids(operator, first, second):
+    """Nothing in the contents shows a restore, as after a bump."""
+    folder = operator.folder({"before": first, "after": second})
+    try:
+        os.setxattr(folder / "before", "user.coracle.history", b"%016x" % 1)
+    except OSError as e:
+        return skip_part("no extended attributes: %s" % e)
+    for history, status, says in (1, 0, "Chose"), (2, 1, "the history ID has changed"):
+        os.setxattr(folder / "after", "user.coracle.history", b"%016x" % history)
+        assert says in operator.restore(folder, status=status).stderr
 
 
 def check_other_histories(operator, first, second, third):
@@ -186,6 +198,7 @@ def main(etcd, library):
         check_progress(operator, library, lambda to: [hosts.etcdctl, "--endpoints", operator.member.client,
                                                       "snapshot", "save", to + ".db"], b"Reading the file back")
         snapshots = check_one_history(operator)
+        check_history_ids(operator, *snapshots[:2])
         check_other_histories(operator, *snapshots)
         check_idle_etcd_3_4(operator)
         check_directories(operator, snapshots[0])
