@@ -10,6 +10,7 @@
 #include "etcdctl/restore.h"
 #include "etcdctl/snapshot_folder.h"
 #include "io/path.h"
+#include "offline/set_aside.h"
 #include "offline/snapshot_file.h"
 #include "snapshot/restoring.h"
 
@@ -37,6 +38,8 @@ const struct flag restore_flags[] = {
                 "file of ETCD_ variables; empty means the settings of etcd.service"),
     BOOL_FLAG(O, skip_hash_check, "skip-hash-check",
               "do not check the SHA-256; needed for a db file copied from a data directory"),
+    BOOL_FLAG(O, set_aside, "set-aside",
+              "replace a stopped member, and keep its data in " SET_ASIDE_FOLDER " for an undo"),
     {0},
 };
 #undef O
@@ -173,14 +176,12 @@ static bool are_same_members(const char *given, const char *saved, struct arena 
 }
 
 /* Quoted for a shell. A snapshot's text must not command the terminal either. */
-static void print_flag(const char *flag, const char *value)
+static void print_word(const char *value)
 {
     bool is_plain = true;
-    if (!value[0])
-        return;
     for (const char *at = value; *at; at++)
         is_plain &= isalnum((unsigned char)*at) || strchr("%+,-./:=@_", *at);
-    (void)fprintf(stderr, " --%s %s", flag, is_plain ? value : "'");
+    (void)fprintf(stderr, " %s", is_plain ? value : "'");
     if (is_plain)
         return;
     for (const char *at = value; *at; at++)
@@ -189,6 +190,14 @@ static void print_flag(const char *flag, const char *value)
         else
             (void)fputc(iscntrl((unsigned char)*at) ? '?' : *at, stderr);
     (void)fputc('\'', stderr);
+}
+
+static void print_flag(const char *flag, const char *value)
+{
+    if (!value[0])
+        return;
+    (void)fprintf(stderr, " --%s", flag);
+    print_word(value);
 }
 
 static void print_command(const struct restore_command_options *options,
@@ -203,7 +212,8 @@ static void print_command(const struct restore_command_options *options,
     print_flag("initial-advertise-peer-urls", options->advertise_peer_urls);
     print_flag("initial-cluster", members);
     print_flag("initial-cluster-token", restore->initial_cluster_token);
-    (void)fputs(options->skip_hash_check ? " --skip-hash-check\n" : "\n", stderr);
+    (void)fputs(restore->sets_aside ? " --set-aside" : "", stderr);
+    (void)fputs(restore->skip_hash_check ? " --skip-hash-check\n" : "\n", stderr);
 }
 
 /* The settings name the members of a host's first start. In a cluster that has grown, each host has
@@ -241,6 +251,63 @@ static int check_implied_members(const struct restore_command_options *options,
     return code;
 }
 
+/* ── The way back ───────────────────────────────────────────────────────────────────────────── */
+
+/* The commands must also work in another shell, so they name what variables have given. */
+static void print_undo_commands(struct restore_command_options options, struct restore_options undo,
+                                const struct set_aside_list *old, struct arena *arena)
+{
+    options.name = undo.name;
+    options.advertise_peer_urls = undo.advertise_peer_urls;
+    options.data_dir = io_path_absolute(undo.data_dir, arena);
+    options.wal_dir = undo.wal_dir[0] ? io_path_absolute(undo.wal_dir, arena) : "";
+    options.settings = options.settings[0] ? io_path_absolute(options.settings, arena) : "";
+    undo.snapshot = arena_printf(arena, "%s/undo.db", old->newest);
+    undo.sets_aside = true;
+    undo.skip_hash_check = false;
+    (void)fputs("  etcdutl snapshot salvage", stderr);
+    print_word(undo.snapshot);
+    print_flag("data-dir", old->newest);
+    print_flag("wal-dir", old->newest_wal);
+    (void)fputs(
+        " --replay-wal\n"
+        "Copy the file with the highest term, and then entry, over those of the other "
+        "members. Stop all members, and run:\n",
+        stderr);
+    print_command(&options, &undo, config_list_text(arena, undo.initial_cluster));
+}
+
+static void print_undo(const struct restore_command_options *options,
+                       const struct restore_options *restore, struct arena *arena)
+{
+    const char *data = io_path_absolute(restore->data_dir, arena);
+    struct set_aside_list old = {0};
+    if (restore->sets_aside)
+        (void)set_aside_list(data, arena, &old).code;
+    if (old.count > 1)
+        (void)fprintf(stderr,
+                      "%s/" SET_ASIDE_FOLDER
+                      " holds the data from before %zu restores. To undo "
+                      "more than the last, use an earlier folder.\n",
+                      data, old.count);
+    if (old.is_etcds) {
+        (void)fprintf(stderr,
+                      "etcd's data is kept in %s. To undo the restore, stop all members, and "
+                      "put that folder in the place of %s/member%s.\n",
+                      old.newest, data,
+                      old.newest_wal[0] ? ", and its copy of the log in the place of --wal-dir"
+                                        : "");
+        return;
+    }
+    (void)fputs(old.newest ? "To undo the restore, save the data that was last set aside:\n"
+                           : "To undo the restore, save the data that you have moved to OLD:\n",
+                stderr);
+    if (!old.newest)
+        old = (struct set_aside_list){.newest = "OLD",
+                                      .newest_wal = restore->wal_dir[0] ? "OLD_WAL" : ""};
+    print_undo_commands(*options, *restore, &old, arena);
+}
+
 /* ── The command ────────────────────────────────────────────────────────────────────────────── */
 
 static int find_backup(const char *path, struct arena *arena, struct restore_options *restore)
@@ -272,6 +339,7 @@ static int resolve(const struct restore_command_options *options, struct arena *
     restore->advertise_peer_urls = setting(options->advertise_peer_urls,
                                            "ETCD_INITIAL_ADVERTISE_PEER_URLS", service.peer_urls);
     restore->skip_hash_check = options->skip_hash_check;
+    restore->sets_aside = options->set_aside;
     if (!restore->name[0])
         restore->name = "default";
     if (!restore->initial_cluster_token[0])
@@ -296,8 +364,10 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
     int code = resolve(options, &ctl->arena, &restore);
     if (code == CTL_OK)
         code = restoring_run(&restore, false, &ctl->arena);
-    if (code == CTL_OK)
-        (void)printf("Restored %s from %s into %s\n", restore.name, restore.snapshot,
-                     restore.data_dir);
-    return code;
+    if (code)
+        return code;
+    (void)printf("Restored %s from %s into %s\n", restore.name, restore.snapshot, restore.data_dir);
+    (void)fflush(stdout);
+    print_undo(options, &restore, &ctl->arena);
+    return CTL_OK;
 }

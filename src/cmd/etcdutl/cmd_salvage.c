@@ -8,10 +8,13 @@
 
 #define O struct data_dir_options
 const struct flag salvage_flags[] = {
-    STRING_FLAG(O, data_dir, "data-dir", "",
-                "the member's data directory, or a folder that a repair has kept (required)"),
+    STRING_FLAG(
+        O, data_dir, "data-dir", "",
+        "the member's data directory, or a folder that a repair or a restore has kept (required)"),
     STRING_FLAG(O, wal_dir, "wal-dir", "",
                 "directory of the write-ahead log, if outside the data directory"),
+    BOOL_FLAG(O, replay_wal, "replay-wal",
+              "also apply the later entries of the write-ahead log, which must be intact"),
     {0},
 };
 #undef O
@@ -22,10 +25,13 @@ static void tell_what_it_may_lack(const struct salvage_result *result)
         (void)fprintf(stderr,
                       "It lacks entries %" PRIu64 " to %" PRIu64
                       " of the write-ahead log, which is "
-                      "readable. To keep them, start the member instead.\n",
+                      "readable. To keep them, start the member instead, or add --replay-wal.\n",
                       result->index + 1, result->log_index);
     else if (result->log_index == result->index)
-        (void)fputs("The write-ahead log has no later entry.\n", stderr);
+        (void)fprintf(stderr,
+                      "The write-ahead log has no later entry: it ends at term %" PRIu64
+                      ", entry %" PRIu64 ".\n",
+                      result->term, result->index);
     else
         (void)fputs(
             "It may lack acknowledged writes, because the newest ones reach the store only after "
@@ -35,7 +41,7 @@ static void tell_what_it_may_lack(const struct salvage_result *result)
         (void)fputs("It may hold keys that were deleted, because a .dead file is damaged.\n",
                     stderr);
     (void)fputs(
-        "Other members and backups may have a higher revision. Restore the highest, with "
+        "Other members and backups may have newer data. Restore the newest, with "
         "--bump-revision and --mark-compacted.\n",
         stderr);
 }
@@ -47,7 +53,8 @@ int etcdutl_run_salvage(struct ctl *ctl, const void *opaque, struct strings args
         return ctl_fail(CTL_BAD_ARGS, "snapshot salvage requires exactly one argument");
     if (!*options->data_dir)
         return ctl_fail(CTL_ERROR, "required flag(s) \"data-dir\" not set");
-    const struct salvage_options salvage = {options->data_dir, options->wal_dir, args.items[0]};
+    const struct salvage_options salvage = {options->data_dir, options->wal_dir, args.items[0],
+                                            options->replay_wal};
     struct salvage_result result;
     const char *why;
     progress_step_polled("Writing", offline_fs_written_bytes);

@@ -26,7 +26,7 @@ int etcdutl_run_hashkv(struct ctl *ctl, const void *options, struct strings args
 
 struct data_dir_options {
     const char *data_dir, *wal_dir, *target;
-    bool remove_store, whole_cluster;
+    bool remove_store, whole_cluster, replay_wal;
 };
 extern const struct flag export_flags[];
 int etcdutl_run_export(struct ctl *ctl, const void *options, struct strings args);

@@ -178,11 +178,13 @@ static err copy_bytes(int from, int to)
     }
 }
 
-static err copy_file(int from, const char *to)
+static err copy_file(int from, const char *to, bool syncs)
 {
     int file;
     TRY(io_open(offline_fs(), IO_CWD, to, IO_WRITE | IO_CREATE | IO_TRUNCATE, 0600, &file));
     err e = copy_bytes(from, file);
+    if (err_ok(e) && syncs)
+        e = io_sync(offline_fs(), file);
     io_close(offline_fs(), file);
     return e;
 }
@@ -198,7 +200,7 @@ err offline_copy_tree(const char *from, const char *to, unsigned depth, struct a
     if (is_dir ? depth == 0 : !S_ISREG(info.st_mode))
         return OK;
     TRY(io_open(offline_fs(), IO_CWD, from, is_dir ? IO_READ | IO_DIRECTORY : IO_READ, 0, &source));
-    err e = is_dir ? io_list(offline_fs(), source, &names) : copy_file(source, to);
+    err e = is_dir ? io_list(offline_fs(), source, &names) : copy_file(source, to, false);
     io_close(offline_fs(), source);
     if (e.code || !is_dir)
         return e;
@@ -208,4 +210,13 @@ err offline_copy_tree(const char *from, const char *to, unsigned depth, struct a
                               arena_printf(arena, "%s/%s", to, names.names[i].text), depth - 1,
                               arena));
     return OK;
+}
+
+err offline_copy_durably(const char *from, const char *to)
+{
+    int source;
+    TRY(io_open(offline_fs(), IO_CWD, from, IO_READ, 0, &source));
+    err e = copy_file(source, to, true);
+    io_close(offline_fs(), source);
+    return e;
 }

@@ -29,3 +29,5 @@ MUST err offline_empty_dir(int parent, const char *name, unsigned depth);
 MUST err offline_sync_dir(const char *path);
 /* Copies a directory to a new one, so many levels deep. Nothing is synced. */
 MUST err offline_copy_tree(const char *from, const char *to, unsigned depth, struct arena *arena);
+/* Copies a file to a new one, and syncs its bytes. */
+MUST err offline_copy_durably(const char *from, const char *to);

@@ -8,6 +8,7 @@ offline_src = files(
   'restore.c',
   'rewrite.c',
   'salvage.c',
+  'set_aside.c',
   'snapshot_file.c',
   'snapshot_lineage.c',
   'store_dump.c',

@@ -8,9 +8,11 @@
 #include "datadir/remedy.h"
 #include "datadir/repair_record.h"
 #include "datadir/restored.h"
+#include "io/dir.h"
 #include "io/path.h"
 #include "offline/export.h"
 #include "offline/files.h"
+#include "offline/set_aside.h"
 #include "offline/snapshot_file.h"
 #include "state/ids.h"
 #include "state/snapshot_load.h"
@@ -33,7 +35,8 @@ struct restoring {
     const char *wal;               /* where the log is made */
     const char *wal_apart;         /* --wal-dir; "" if the log lies within DATA/member */
     const char *wal_mark;          /* DATA/member.restoring/wal-dir, which names it */
-    bool made_data;                /* DATA was not there before */
+    bool sets_aside;
+    bool made_data; /* DATA was not there before */
     struct snapshot_file file;
     struct restored restored;
     struct wal_log_config log;
@@ -110,11 +113,11 @@ static bool wal_is_left_over(struct restoring *self)
            bytes_equal(bytes_of(text, len), mark_text(self, log_id)) && wal_is_unused(self, log_id);
 }
 
-/* What mkfs and earlier repairs leave beside a member's files. */
+/* What mkfs and earlier repairs and restores leave beside a member's files. */
 static bool is_harmless(const char *name)
 {
     return strcmp(name, OFFLINE_LOST_AND_FOUND) == 0 || strcmp(name, REPAIR_RECORD_NAME) == 0 ||
-           strcmp(name, EVIDENCE_FOLDER) == 0;
+           strcmp(name, EVIDENCE_FOLDER) == 0 || strcmp(name, SET_ASIDE_FOLDER) == 0;
 }
 
 /* A directory that is not there, or is empty except for `passed`, harmless names and the log's
@@ -135,12 +138,33 @@ static err check_empty(struct restoring *self, const char *path, const char *wha
     bool empty = true;
     for (size_t i = 0; i < names.count; i++)
         empty &= strcmp(names.names[i].text, passed) == 0 ||
+                 (self->sets_aside && strcmp(names.names[i].text, "member") == 0) ||
                  (wal && strcmp(names.names[i].text, wal) == 0) || is_harmless(names.names[i].text);
     if (err_ok(e) && empty)
         return OK;
     *self->ret_reason =
         arena_printf(self->arena, "%s \"%s\" not empty or could not be read", what, path);
     return e.code ? e : ERR_EXISTS;
+}
+
+static bool member_runs(const char *wal_dir)
+{
+    const struct wal_log_config config = {
+        .fs = &io_fs_real, .dir = wal_dir, .fatal = offline_disk_failed};
+    struct wal_log *log = NULL;
+    struct bytes unused;
+    err e = wal_log_lock(&config, &log, &unused);
+    wal_log_free(log);
+    return err_is(e, ERR_LOCKED);
+}
+
+static err check_stopped(struct restoring *self)
+{
+    if (!member_runs(arena_printf(self->arena, "%s/member/wal", self->data)) &&
+        !(*self->options->wal_dir && member_runs(self->options->wal_dir)))
+        return OK;
+    *self->ret_reason = arena_printf(self->arena, "a member runs in %s; stop it first", self->data);
+    return ERR_LOCKED;
 }
 
 static err check_snapshot(struct restoring *self)
@@ -279,17 +303,10 @@ static err copy_v2_backup(struct restoring *self)
 /* The copy of a running member's folder may be torn, which says nothing about that member. */
 static err blame_running(struct restoring *self, err e)
 {
-    const struct wal_log_config config = {
-        .fs = &io_fs_real,
-        .dir = arena_printf(self->arena, "%s/member/wal", self->options->snapshot),
-        .fatal = offline_disk_failed};
-    struct wal_log *log = NULL;
-    struct bytes unused;
-    if (e.code && err_is(wal_log_lock(&config, &log, &unused), ERR_LOCKED))
+    if (e.code && member_runs(arena_printf(self->arena, "%s/member/wal", self->options->snapshot)))
         *self->ret_reason = arena_printf(
             self->arena, "a member runs in %s; stop it first, or use etcdctl snapshot save",
             self->options->snapshot);
-    wal_log_free(log);
     return e;
 }
 
@@ -341,6 +358,16 @@ static err give_name(struct restoring *self)
     return e.code ? refuse(self, e, arena_printf(self->arena, "cannot name %s", member)) : OK;
 }
 
+/* Only once the new store is whole. Somebody may have started the member meanwhile. */
+static err set_old_aside(struct restoring *self)
+{
+    TRY(check_stopped(self));
+    err e = set_aside_run(self->data, self->wal_apart, self->arena);
+    return e.code ? refuse(self, e,
+                           arena_printf(self->arena, "cannot set %s/member aside", self->data))
+                  : OK;
+}
+
 static err make_all(struct restoring *self)
 {
     TRY(prepare_unfinished(self));
@@ -348,9 +375,11 @@ static err make_all(struct restoring *self)
         TRY(copy_member(self, self->options->member));
     else if (!self->file.map)
         TRY(blame_running(self, copy_v2_backup(self)));
-    TRY(prepare_wal(self));
     TRY(make_store(self));
     snapshot_file_close(&self->file); /* a member's copy lies in the directory that is renamed */
+    if (self->sets_aside)
+        TRY(set_old_aside(self));
+    TRY(prepare_wal(self));
     TRY(make_log(self));
     err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;
     if (e.code)
@@ -359,12 +388,17 @@ static err make_all(struct restoring *self)
     return give_name(self);
 }
 
-/* As if nothing had been asked. */
+/* As if nothing had been asked. But a member that was set aside must not start empty. */
 static void discard(struct restoring *self)
 {
     if (*self->wal_apart && wal_is_left_over(self))
         (void)offline_empty_dir(IO_CWD, self->wal, 1).code;
-    (void)offline_remove_tree(IO_CWD, self->unfinished, MEMBER_DEPTH + 1).code;
+    bool stays_unfinished =
+        self->sets_aside && !self->made_data &&
+        io_dir_find(&io_fs_real, arena_printf(self->arena, "%s/member", self->data)).code;
+    (void)offline_empty_dir(IO_CWD, self->unfinished, MEMBER_DEPTH + 1).code;
+    if (!stays_unfinished)
+        (void)io_rmdir(&io_fs_real, IO_CWD, self->unfinished).code;
     if (self->made_data)
         (void)io_rmdir(&io_fs_real, IO_CWD, self->data).code;
 }
@@ -393,7 +427,9 @@ static err restore(struct restoring *self)
         *self->ret_reason = "--wal-dir is the data directory, or holds it";
         return ERR_USAGE;
     }
-    if (*self->wal_apart && !wal_is_left_over(self))
+    if (self->sets_aside)
+        TRY(check_stopped(self));
+    else if (*self->wal_apart && !wal_is_left_over(self))
         TRY(check_empty(self, options->wal_dir, "wal-dir", ""));
     if (!options->member && !restore_is_v2_backup(options->snapshot, self->arena))
         TRY(check_snapshot(self));
@@ -431,7 +467,10 @@ static void log_restored(const struct restoring *self)
 
 err restore_run(const struct restore_options *options, struct arena *arena, const char **ret_reason)
 {
-    struct restoring self = {.options = options, .arena = arena, .ret_reason = ret_reason};
+    struct restoring self = {.options = options,
+                             .arena = arena,
+                             .ret_reason = ret_reason,
+                             .sets_aside = options->sets_aside};
     *ret_reason = NULL;
     err e = restore(&self);
     if (err_ok(e))

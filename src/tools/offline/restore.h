@@ -28,6 +28,8 @@ struct restore_options {
     const char *advertise_peer_urls;
     const char *owner; /* as owner_parse reads it; NULL or "": as owner_choose decides */
     bool for_service;  /* for owner_choose */
+    bool
+        sets_aside; /* a stopped member in the directories is kept (set_aside.h), and no obstacle */
     bool skip_hash_check;
     bool mark_compacted;
     uint64_t bump_revision;

@@ -3,11 +3,13 @@
 #include "base/check.h"
 #include "config/config.h"
 #include "datadir/log_metadata.h"
+#include "datadir/log_replay.h"
 #include "datadir/opened_store.h"
 #include "io/dir.h"
 #include "io/read_only.h"
 #include "offline/files.h"
 #include "offline/store_dump.h"
+#include "storage/origin_mark.h"
 #include "wal/log.h"
 
 #include <libgen.h>
@@ -79,7 +81,16 @@ static err find_store(struct salvage *self)
     return e.code ? refuse(self, e, "cannot read a store of Coracle in", given) : OK;
 }
 
-/* The log only tells whether the member runs, and how much the store lacks. */
+/* A restore with the same token repeats the member's ID, but not that of its log. */
+static bool is_own_log(struct salvage *self, const struct log_metadata *metadata)
+{
+    struct store_mark mark;
+    return metadata->member_id == self->owner.member_id &&
+           (store_mark_read(&self->fs, self->result.store_dir, &mark).code ||
+            mark.log_id == metadata->log_id);
+}
+
+/* The log tells whether the member runs, and how much the store lacks. */
 static err look_at_log(struct salvage *self)
 {
     const char *dir = self->options->wal_dir;
@@ -97,8 +108,7 @@ static err look_at_log(struct salvage *self)
         return e;
     }
     if (err_ok(e) && err_ok(wal_log_read(self->log, &found, &fault)) &&
-        err_ok(log_metadata_decode(found.metadata, &metadata)) &&
-        metadata.member_id == self->owner.member_id)
+        err_ok(log_metadata_decode(found.metadata, &metadata)) && is_own_log(self, &metadata))
         self->result.log_index = found.last_index;
     return OK;
 }
@@ -116,11 +126,30 @@ static err open_store(struct salvage *self)
                                                 .read_only = true,
                                                 .fatal = offline_disk_failed};
     TRY(opened_store_open(&self->store, &config, NULL, &settings, self->arena, self->ret_reason));
-    (void)state_publish(self->store.state);
-    state_retire(self->store.state);
-    self->result.revision = mvcc_store_revision(self->store.mvcc);
+    self->result.term = self->store.recovery.frame.term;
     self->result.index = self->store.recovery.frame.index;
     self->result.has_lost_dead_bits = self->store.recovery.marks_refused > 0;
+    return OK;
+}
+
+static err replay_log(struct salvage *self)
+{
+    struct salvage_result *result = &self->result;
+    if (!result->log_index || result->log_index < result->index ||
+        wal_log_first_index(self->log) > result->index + 1) {
+        *self->ret_reason = arena_printf(
+            self->arena,
+            "no intact write-ahead log continues the store %s; check --wal-dir, or use another "
+            "member's directory. Without --replay-wal, the snapshot may lack the newest writes",
+            result->store_dir);
+        return ERR_MISMATCH;
+    }
+    while (result->index < result->log_index) {
+        err e = log_replay_entry(self->log, ++result->index, LOG_REPLAY_ALL, self->store.state);
+        if (e.code)
+            return refuse(self, e, "cannot apply the write-ahead log to", result->store_dir);
+    }
+    (void)wal_log_term(self->log, result->index, &result->term).code; /* else the store's holds */
     return OK;
 }
 
@@ -132,8 +161,12 @@ static err salvage(struct salvage *self)
     TRY(find_store(self));
     TRY(look_at_log(self));
     TRY(open_store(self));
-    const struct mvcc_frame *frame = &self->store.recovery.frame;
-    const struct store_dump dump = {self->store.state, frame->index, frame->term,
+    if (self->options->replays_log)
+        TRY(replay_log(self));
+    (void)state_publish(self->store.state);
+    state_retire(self->store.state);
+    self->result.revision = mvcc_store_revision(self->store.mvcc);
+    const struct store_dump dump = {self->store.state, self->result.index, self->result.term,
                                     .is_backup = true};
     err e = store_dump_write(&dump, IO_CWD, file, self->arena);
     if (err_is(e, ERR_CORRUPT))

@@ -1,4 +1,4 @@
-/* A snapshot from the store of a stopped member whose write-ahead log is damaged or lost.
+/* A snapshot from the store of a stopped member, also if its write-ahead log is damaged or lost.
  *
  * A store ends with a whole, committed entry, so the snapshot shows a state that the cluster really
  * had. It need not be the newest one. The member's files are not changed.
@@ -13,17 +13,21 @@ struct salvage_options {
     const char *data_dir; /* or a member's folder that was moved away, or a store's own folder */
     const char *wal_dir;  /* "": beside the store */
     const char *file;
+    /* Also applies the log's later entries, in memory. As with --force-new-cluster, that includes
+     * those not known to be committed, because another member may have acknowledged them. */
+    bool replays_log;
 };
 
 struct salvage_result {
     const char *store_dir;
     int64_t revision;
-    uint64_t index;          /* of the store's last entry */
+    uint64_t index, term;    /* of the snapshot's last entry */
     uint64_t log_index;      /* of the log's; 0: there is no readable log of this member */
     bool has_lost_dead_bits; /* deleted keys may be back */
 };
 
 /* Fails: ERR_NOT_FOUND if there is no store; ERR_LOCKED if the member runs; ERR_EXISTS if the file
- * does; ERR_CORRUPT; errors of files. */
+ * does; ERR_MISMATCH if a log to replay does not continue the store; ERR_CORRUPT; errors of files.
+ */
 MUST err salvage_run(const struct salvage_options *options, struct arena *arena,
                      struct salvage_result *ret_result, const char **ret_reason);

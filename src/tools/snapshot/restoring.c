@@ -64,6 +64,8 @@ int restoring_run(const struct restore_options *options, bool with_log, struct a
                 "A restore deletes nothing. Stop the member, move its old data and its old "
                 "log away, and restore again.\n",
                 stderr);
+        if (err_is(e, ERR_EXISTS) && options->for_service && !options->sets_aside)
+            (void)fputs("With --set-aside, the restore moves them for you.\n", stderr);
         return code;
     }
     (void)fprintf(stderr, "%s begins with %s, from %s\n", options->name,

@@ -2,6 +2,7 @@
 
     drills_test.py BUILD CLOCK_SHIFT_LIBRARY
 """
+import re
 import shutil
 import sys
 
@@ -23,6 +24,29 @@ def lost_majority(reader):
     reader.follow("production.md", "Configure", hosts=reader.members[1:])
     reader.follow("disaster-recovery.md", "Recover from quorum loss")
     reader.hosts["etcd1"].sh("systemctl restart etcd")  # must not remove the others again
+
+
+def restore(reader, file, token):
+    (commands, output), start = blocks("backup.md", "Restore a cluster from a snapshot")
+    for host in reader.members:
+        host.sh("mkdir -p /backups")
+        shutil.copy(file, host.outside("/backups/etcd.db"))
+    reader.run((commands.replace("token restored", "token " + token), output))
+    reader.run(start)
+
+
+def wrong_backup(reader):
+    """Twice in a row."""
+    for token in "first", "second":
+        restore(reader, reader.admin.outside("/root/early.db"), token)
+        enter(reader.admin, "etcdctl get /app/ --prefix --print-value-only", "blue\n", repeat=True)
+    show, salvage = blocks("disaster-recovery.md", "Restored the wrong backup")
+    folders = [re.search(r"/var/lib/etcd-old-\d+", said)[0] for said in reader.run(show)]
+    for host, folder in zip(reader.members, folders):
+        enter(host, "OLD=" + folder)
+    ends = [[int(number) for number in re.findall(r"\d+", said)] for said in reader.run(salvage)]
+    newest = ends.index(max(ends))
+    restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"), "undone")
 
 
 def volume_snapshots(reader):
@@ -98,8 +122,9 @@ def main(build, shift):
             shutil.copy(shift, host.outside(SHIFT))
         reader.hosts["etcd3"].sh("mount -t tmpfs -o size=600m,mode=700,uid=etcd,gid=etcd disk /var/lib/etcd")
         reader.set_up_production()
+        enter(reader.admin, "ETCDCTL_ENDPOINTS=https://192.168.0.11:2379 etcdctl snapshot save /root/early.db")
         written = ""
-        for number, drill in enumerate([lost_member, lost_majority, volume_snapshots, clone, full_disk,
+        for number, drill in enumerate([lost_member, lost_majority, wrong_backup, volume_snapshots, clone, full_disk,
                                         expired_certificate, wrong_clock, lost_password]):
             enter(reader.hosts["admin"], "etcdctl put /app/%d %s" % (number, drill.__name__), repeat=True)
             written += drill.__name__ + "\n"

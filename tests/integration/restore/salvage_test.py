@@ -25,13 +25,13 @@ def main(etcd):
         member, = hosts.members
         snapshot, older = Path(hosts.dir, "salvaged.db"), os.path.join(hosts.dir, "older")
 
-        def salvage(folder=member.dir, status=0):
+        def salvage(folder=member.dir, *flags, status=0):
             return run(hosts.etcdutl, "snapshot", "salvage", snapshot, "--data-dir", folder, "--wal-dir", member.wal,
-                       status=status).stderr
+                       *flags, status=status).stderr
 
-        def salvaged(says, folder=member.dir):
+        def salvaged(says, folder=member.dir, *flags):
             snapshot.unlink(missing_ok=True)
-            before, said = files_in(folder, member.wal), salvage(folder)
+            before, said = files_in(folder, member.wal), salvage(folder, *flags)
             assert says in said and files_in(folder, member.wal) == before, said
             return snapshot.read_bytes()
 
@@ -51,6 +51,7 @@ def main(etcd):
         assert "cannot read a store" in salvage(member.wal, status=1)
         salvaged("It lacks entries", older)
         whole = salvaged("no later entry")
+        assert salvaged("no later entry", older, "--replay-wal") == whole
         assert "exists" in salvage(older, status=1) and snapshot.read_bytes() == whole
 
         log, = Path(member.wal).glob("*.wal")
@@ -58,6 +59,7 @@ def main(etcd):
         assert salvaged("may lack acknowledged writes") == whole
         shutil.rmtree(member.wal)
         snapshot.unlink()
+        assert "no intact write-ahead log" in salvage(older, "--replay-wal", status=1)
         with rot.flipped(*rot.value_at(member, 20)):
             assert "corrupt" in salvage(status=1) and not list(Path(hosts.dir).glob("salvaged*"))
         rows = rot.store_files(member, "*.row")[0]
