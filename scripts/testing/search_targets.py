@@ -10,7 +10,7 @@ from run_tier import BUILD_SCRIPT, folder_of
 from tiers import ROOT, Test
 
 BEFORE_LOGIN = tomllib.loads((ROOT / "tests/fuzz/before_login.toml").read_text())
-SHARES = {"login": 0.55, "decoders": 0.15, "sim": 0.2, "careless": 0.1}  # of the time, for each group
+SHARES = {"login": 0.5, "decoders": 0.1, "sim": 0.2, "careless": 0.1, "recoveries": 0.1}  # of the time
 HANG_S = 60  # of one input; the search may be running at a low priority
 
 
@@ -96,6 +96,16 @@ class CarelessClients(Target):
         return f"scripts/test.sh --soak {self.name} --seed {seed} --seconds {seconds}"
 
 
+class Recoveries(Target):
+    turn_s_min = turn_s_max = 120
+
+    def command(self, seed: int, seconds: int, folder: Path) -> list[str]:
+        return [*self.test.command, "--seed", str(seed)]
+
+    def repeat(self, seed: int, seconds: int, output: str) -> str:
+        return f"scripts/test.sh --soak {self.name} --seed {seed}"
+
+
 def simulations(test: Test) -> list[Target]:
     table = last_match(r"#define SIM_PROFILES\(X\)((?:.*\\\n)+.*)", (ROOT / "tests/sim/sim.h").read_text())
     profiles = re.findall(r"\bX\((\w+),", table)
@@ -117,6 +127,8 @@ def targets_among(tests: list[Test]) -> list[Target]:
             targets += simulations(test)
         elif test.name in ("hostile-careless", "threads-careless"):
             targets.append(CarelessClients(test.name, "careless", min(test.builds()), test))
+        elif test.name == "recoveries-seeded":
+            targets.append(Recoveries(test.name, "recoveries", "asan", test))
     sums = {group: sum(target.weight for target in targets if target.group == group) for group in SHARES}
     for target in targets:
         target.weight *= SHARES[target.group] / sums[target.group]

@@ -1,0 +1,113 @@
+"""Plays the manual's recoveries (steps.py) one after another, and checks each against a ledger (audit.py).
+
+    sequences_test.py ETCD DISK_FAULT STEP[:HOST[:OPTION]...]...
+    sequences_test.py ETCD DISK_FAULT --pairs K/N      that part of a tour through all ordered pairs of steps
+    sequences_test.py ETCD DISK_FAULT --seed N         ten random steps
+
+HOST, from 1 to 3, is the victim or the survivor. The options:
+
+    far          the step goes back to before the previous step, and not to just before itself
+    interrupted  see Scene
+    day          a day passes before the step
+    restarts     a member and the archiver restart before it
+
+Each play prints its words, which repeat it except for the timing."""
+import argparse
+import os
+import random
+import traceback
+
+from harness.archives import DAY_NS
+from harness.verdict import fail, leave
+
+from audit import Ledger
+from deployment import Deployment
+from steps import STEPS, Scene
+
+CHANCES = {"far": 0.5, "interrupted": 0.3, "day": 0.2, "restarts": 0.15}
+PAIRS_IN_A_PLAY, STEPS_OF_A_SEED = 5, 10
+DAYS_MAX = 5  # so that every moment stays within the retention
+
+
+def cast(names, rng):
+    return [":".join([name, rng.choice("1123"), *(option for option, chance in CHANCES.items() if rng.random() < chance)])
+            for name in names]
+
+
+def plays_of_tour(part, parts):
+    names, tour = list(STEPS), []
+    for at, first in enumerate(names):
+        tour += [first, *(name for second in names[at + 1:] for name in (first, second))]
+    tour.append(tour[0])
+    assert len(set(zip(tour, tour[1:]))) == len(names) ** 2
+    starts = range(0, len(tour) - 1, PAIRS_IN_A_PLAY)[part - 1::parts]
+    return [cast(tour[at:at + PAIRS_IN_A_PLAY + 1], random.Random(at)) for at in starts]
+
+
+def add_user(site):
+    """Users reach the archive only with a base."""
+    def has_base():
+        assert len(site.archiver.log_lines("took a base")) > bases, "no base follows a new user"
+    name, bases = "user%d" % next(site.numbers), len(site.archiver.log_lines("took a base"))
+    site.members[0].call("auth/user/add", name=name, password="pw")
+    site.acknowledged.users.add(name)
+    site.until(has_base)
+
+
+def play_step(site, ledger, word):
+    name, number, *options = (word if ":" in word else word + ":1").split(":")
+    rng, host = random.Random(word), site.members[int(number) - 1]
+    add_user(site)
+    if "day" in options and site.clock.shift_ns < DAYS_MAX * DAY_NS:
+        site.archiver.set_clock(site.faults, site.clock.shift_ns + DAY_NS)
+    if "restarts" in options:
+        host.halt(crashes=True)
+        host.start().wait_ready()
+        site.restart_archiver()
+    leader = rng.choice(site.members)
+    site.until(lambda: site.run("etcdctl", "move-leader", leader.name))
+    ledger.keep_moment()
+    replaced = len(ledger.replaced)
+    moment = ledger.moments[-3:][0 if "far" in options else -2]
+    site.start_writer()
+    STEPS[name](Scene(site, ledger, rng, host, moment, "far" in options, "interrupted" in options))
+    for member in site.members:
+        member.wait_ready()
+    site.stop_writer()
+    ledger.check(went_back=len(ledger.replaced) > replaced)
+
+
+def play(etcd, disk_fault, words):
+    print("playing", *words, flush=True)
+    with Deployment(etcd, disk_fault) as site:
+        ledger, played = Ledger(site), []
+        try:
+            ledger.check()
+            for word in words:
+                played.append(word)
+                play_step(site, ledger, word)
+            ledger.check_loss_turns_red()
+        except (AssertionError, OSError):
+            fail("after %s\n%s%s\n== the archiver\n%s" % (
+                " ".join(played), traceback.format_exc(), site.log_tails(), site.archiver.log_text()[-3000:]))
+
+
+def main():
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("etcd", type=os.path.abspath)
+    parser.add_argument("disk_fault", type=os.path.abspath)
+    parser.add_argument("words", nargs="*")
+    parser.add_argument("--pairs")
+    parser.add_argument("--seed", type=int, default=1)
+    args = parser.parse_args()
+    rng = random.Random(args.seed)
+    if args.pairs:
+        plays = plays_of_tour(*map(int, args.pairs.split("/")))
+    else:
+        plays = [args.words or cast(rng.choices(list(STEPS), k=STEPS_OF_A_SEED), rng)]
+    for words in plays:
+        play(args.etcd, args.disk_fault, words)
+
+
+if __name__ == "__main__":
+    leave(main())
