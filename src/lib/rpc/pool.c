@@ -170,6 +170,18 @@ static void allow_glitches(nghttp2_option *option)
 #endif
 }
 
+/* New after 1.70, and distributions may add it to older versions. */
+__attribute__((weak, visibility("default"))) void
+nghttp2_option_set_max_outbound_queue_size(nghttp2_option *option, size_t val);
+
+/* Calls that wait for a free stream count as queued frames, so a slow member would cost a proxy its
+ * connection. We bound both ourselves. */
+static void allow_long_queues(nghttp2_option *option)
+{
+    if (nghttp2_option_set_max_outbound_queue_size)
+        nghttp2_option_set_max_outbound_queue_size(option, SIZE_MAX);
+}
+
 static void options_init(struct rpc_pool *self)
 {
     const struct rpc_limits *limits = &self->limits;
@@ -185,6 +197,7 @@ static void options_init(struct rpc_pool *self)
          * read adds fewer than a thousand. */
         nghttp2_option_set_max_outbound_ack(both[i], (size_t)limits->queued_frames_max * 2 + 1000);
         allow_glitches(both[i]);
+        allow_long_queues(both[i]);
     }
     /* Do not limit cancellations: honest clients make many, and they cost no more than calls. */
     nghttp2_option_set_stream_reset_rate_limit(self->server_option, UINT64_MAX, UINT64_MAX);

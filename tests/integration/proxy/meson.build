@@ -1,5 +1,6 @@
 # Discovery, the gateway and the gRPC proxy.
 process_tests += [
+  ['proxy-queue', 'release', [files('queue_test.py'), etcd_exe], {'build': 'plain'}],
   ['proxy-discovery', 'ordinary', [files('discovery_test.py'), etcd_exe]],
   ['proxy-srv', 'ordinary', [files('srv_test.py'), etcd_exe], {'fronts': 0}],
   ['proxy-gateway', 'ordinary', [files('gateway_test.py'), etcd_exe]],
