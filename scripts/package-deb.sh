@@ -15,7 +15,6 @@ dest=${1:-dist}
 build=${2:-}
 . scripts/packages/common.sh
 [ -n "$build" ] || if [ -n "$static" ]; then build_static; else build_release; fi
-[ -z "$cross" ] || export STRIP="${cross}strip" STAGE_EMULATOR=qemu-aarch64 QEMU_LD_PREFIX="$sysroot"
 tree=$work/tree
 scripts/packages/stage.sh "$build" "$tree" /lib/systemd/system
 rm "$tree/usr/libexec/etcd-setup" "$tree/usr/share/coracle/etcd-219.service" # postinst does that job
@@ -64,7 +63,7 @@ for name in preinst postinst prerm postrm; do
 done
 install -m 644 packaging/deb/triggers "$tree/DEBIAN"
 # For the preflight in preinst.
-"${STRIP:-strip}" -o "$tree/DEBIAN/etcd.new" "$tree/usr/bin/etcd"
+"${cross}strip" -o "$tree/DEBIAN/etcd.new" "$tree/usr/bin/etcd"
 cp "$tree/lib/systemd/system/etcd.service" "$tree/usr/share/coracle/etcd.conf" "$tree/DEBIAN"
 cat "$tree/DEBIAN/etcd.service" packaging/deb/debian-settings.conf >"$tree/DEBIAN/debian.service"
 (cd "$tree" && find usr lib -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)

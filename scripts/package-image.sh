@@ -12,7 +12,7 @@ cd "$(dirname "$0")/.."
 . scripts/packages/common.sh
 dest=${1:-dist}
 build=${2:-}
-[ -n "$build" ] || build_for_images
+[ -n "$build" ] || build_static
 emulator=${cross:+qemu-aarch64}
 
 rootfs=$dest/image/rootfs

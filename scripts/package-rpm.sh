@@ -1,6 +1,7 @@
 #!/bin/sh
 # Makes an RPM of the static programs, for CentOS 7 and later: dist/coracle-VERSION-1.ARCH.rpm
 #   scripts/package-rpm.sh [DEST [BUILD [VERSION]]]     BUILD: static programs that are built already
+# CORACLE_ARCH=arm64 selects the cross build.
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/packages/common.sh

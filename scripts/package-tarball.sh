@@ -2,6 +2,7 @@
 # Makes a tarball of static programs that run on any Linux of the machine's kind, whatever
 # libraries it has: dist/etcd-vVERSION-linux-ARCH.tar.gz
 #   scripts/package-tarball.sh [DEST [BUILD]]     BUILD: programs that are built already
+# CORACLE_ARCH=arm64 selects the cross build.
 set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 cd "$root"
@@ -10,7 +11,7 @@ dest=${1:-dist}
 build=${2:-}
 [ -n "$build" ] || build_static
 scripts/packages/stage.sh "$build" "$work/tree"
-arch=$(uname -m)
+[ -n "$cross" ] || arch=$(uname -m)
 [ "$arch" = x86_64 ] && arch=amd64
 [ "$arch" = aarch64 ] && arch=arm64
 name=etcd-v$version-linux-$arch

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes all that a release holds, from a commit: the source, the Debian packages and the images (on
-# x86-64 also for arm64), the tarball, the RPM, the Helm chart, the Ansible collection, their bill of
+# Makes all that a release holds, from a commit: the source, the Debian packages, the tarball, the
+# RPM and the images (on x86-64 also for arm64), the Helm chart, the Ansible collection, their bill of
 # materials, and the checksums in SHA256SUMS.
 #   scripts/release.sh [DEST]     DEST: dist/VERSION. It must not exist, and appears only when whole.
 # CORACLE_SIGNING_KEY names a secret key of gpg, which then signs the checksums.
@@ -33,9 +33,9 @@ for kind in deb library tarball rpm image chart ansible; do
 done
 scripts/package-deb.sh --static "$made" >&2
 if [ "$arch" = amd64 ]; then
-    CORACLE_ARCH=arm64 scripts/package-deb.sh "$made" >&2
-    CORACLE_ARCH=arm64 scripts/package-library.sh "$made" >&2
-    CORACLE_ARCH=arm64 scripts/package-image.sh "$made" >&2
+    for kind in deb library tarball rpm image; do
+        CORACLE_ARCH=arm64 "scripts/package-$kind.sh" "$made" >&2
+    done
 fi
 rm -rf "$made/image" "$made/image-shell" "$made/image-bitnami" # what the images were built from
 

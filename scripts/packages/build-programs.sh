@@ -4,5 +4,5 @@ set -eu
 cd "$(dirname "$0")/../.."
 . scripts/packages/common.sh
 build_release
-build_for_images
+build_static
 [ "$arch" != amd64 ] || CORACLE_ARCH=arm64 scripts/packages/build-programs.sh

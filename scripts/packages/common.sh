@@ -18,9 +18,10 @@ if [ "${CORACLE_ARCH:-$arch}" != "$arch" ]; then
     arch=arm64
     cross=aarch64-linux-gnu-
     sysroot=$(scripts/packages/sysroot-arm64.sh)
+    export STAGE_STRIP="${cross}strip" STAGE_EMULATOR=qemu-aarch64 QEMU_LD_PREFIX="$sysroot"
 fi
 
-# These four set $build.
+# These three set $build.
 build_in() { # folder, options for meson
     build=$1
     mkdir -p "$build"
@@ -44,11 +45,6 @@ build_release() {
 }
 
 build_static() {
-    [ -z "$cross" ] || fail "of the packages with static programs, only the images can be cross-built"
-    build_for_images
-}
-
-build_for_images() {
     scripts/deps.sh --static
     set -- build-static
     if [ -n "$cross" ]; then

@@ -8,10 +8,10 @@ cd "$(dirname "$0")/../.."
 dest=$1 build=$2 version=$3
 
 scripts/packages/stage.sh "$build" "$work/tree"
-etcd_version=$("$build/src/cmd/etcd" --version | sed -n 's/^etcd Version: //p')
+etcd_version=$(${STAGE_EMULATOR:-} "$build/src/cmd/etcd" --version | sed -n 's/^etcd Version: //p')
 
 # A script that runs before the files are unpacked has only what it carries itself.
-strip -o "$work/etcd" "$work/tree/usr/bin/etcd"
+"${cross}strip" -o "$work/etcd" "$work/tree/usr/bin/etcd"
 for file in "$work/etcd" "$work/tree/etc/etcd/etcd.conf" packaging/systemd/etcd.service \
     packaging/systemd/etcd-219.service; do
     echo "    base64 -d <<'END_' | gzip -d >\"\$new/${file##*/}\""
@@ -22,7 +22,8 @@ for name in pre preun postun; do
     expand_script packaging/rpm/$name | sed -e "/#FILES#/{r $work/files" -e 'd;}' >"$work/$name"
 done
 
-rpmbuild --quiet -bb --define "_topdir $work/rpm" --define "tree $work/tree" --define "scripts $work" \
+rpmbuild --quiet -bb ${cross:+--target aarch64} \
+    --define "_topdir $work/rpm" --define "tree $work/tree" --define "scripts $work" \
     --define "coracle_version $version" --define "etcd_version $etcd_version" packaging/coracle.spec >&2
 install -D -m 644 -t "$dest" "$work"/rpm/RPMS/*/*.rpm
 echo "$dest/$(basename "$work"/rpm/RPMS/*/coracle-*.rpm)"

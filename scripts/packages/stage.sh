@@ -27,7 +27,7 @@ ask() { # tool, arguments; cross-built programs need STAGE_EMULATOR
 tools="etcd etcdctl etcdutl etcd-backup"
 for tool in $tools; do
     # The symbol table stays: profiles name functions by it.
-    "${STRIP:-strip}" --strip-debug -o "$work/$tool" "$bin/$tool"
+    "${STAGE_STRIP:-strip}" --strip-debug -o "$work/$tool" "$bin/$tool"
     put 755 "$work/$tool" "/usr/bin/$tool"
 done
 put 755 "$packaging/etcd-backup" /usr/libexec/etcd-backup

@@ -39,7 +39,8 @@ def check_bill_of_materials(release):
             if not line.endswith((bill.name, listed.name))}
     assert {"%s  %s" % (file["hashes"][0]["content"], file["name"]) for file in files} == sums
     for file in files:
-        is_static = file["name"].endswith(("x86_64.rpm", ".tar", "amd64.tar.gz")) or "-static_" in file["name"]
+        is_static = file["name"].endswith(("x86_64.rpm", ".tar", "amd64.tar.gz", "aarch64.rpm", "arm64.tar.gz"))
+        is_static |= "-static_" in file["name"]
         assert ({"openssl", "curl", "glibc"} <= {part["name"] for part in file["components"]}) == is_static, file
 
 
@@ -49,7 +50,7 @@ def check_files(release, version):
     names |= {"%s_%%s_%s.deb" % (package, arch)
               for package in ("coracle", "libcoracle1", "libcoracle-dev") for arch in ("amd64", "arm64")}
     names |= {"coracle-%%s-image-%s.tar" % kind for kind in ("bitnami", "arm64", "shell-arm64", "bitnami-arm64")}
-    names |= {"coracle-etcd-%s.tar.gz", "coracle-%s-libraries.txt"}
+    names |= {"coracle-etcd-%s.tar.gz", "coracle-%s-libraries.txt", "coracle-%s-1.aarch64.rpm", "etcd-v%s-linux-arm64.tar.gz"}
     image, = release.glob("*-image.tar")
     takeover, = release.glob("etcd-*.coracle.noarch.rpm")
     names = {name % version for name in names} | {takeover.name} | {image.name}

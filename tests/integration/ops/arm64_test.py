@@ -36,6 +36,19 @@ def unpack(work):
         (work / program.name).chmod(0o755)
 
 
+def unpack_static(work):
+    """Puts the tarball's programs, which are also the RPM's, in the place of the Debian package's."""
+    (tarball,), (rpm,) = work.glob("*-linux-arm64.tar.gz"), work.glob("*.aarch64.rpm")
+    static = work / "static"
+    static.mkdir()
+    run("tar", "-xf", tarball, "--strip-components=1", "-C", static)
+    run("sh", "-c", 'rpm2archive - <"$0" | tar -xz', rpm, cwd=static)
+    assert run("rpm", "-qp", "--qf", "%{ARCH}", rpm).stdout == "aarch64"
+    for name in "etcd", "etcdctl", "etcdutl", "etcd-backup":
+        assert (static / name).read_bytes() == (static / "usr/bin" / name).read_bytes()
+        (work / name).write_text(f'#!/bin/sh\nexec qemu-aarch64 "{static / name}" "$@"\n')
+
+
 def check_cluster(work):
     cluster = Cluster([str(work / "etcd"), ETCD, ETCD], flags=["--election-timeout", "3000"])
     arm, native, _ = cluster.members
@@ -64,7 +77,9 @@ def check_cluster(work):
 if __name__ == "__main__":
     if platform.machine() != "x86_64":
         skip("the cross build starts from x86-64")
-    need("aarch64-linux-gnu-gcc", "qemu-aarch64", "dpkg-deb")
+    need("aarch64-linux-gnu-gcc", "qemu-aarch64", "dpkg-deb", "rpmbuild")
     with tempfile.TemporaryDirectory(prefix="coracle-arm64-") as folder:
         unpack(Path(folder))
+        check_cluster(Path(folder))
+        unpack_static(Path(folder))
         check_cluster(Path(folder))
