@@ -24,7 +24,7 @@ class Image:
     data: Path
     peer_url: str
     flags: list
-    member_id: str
+    member_id: str = ""
 
 
 @dataclasses.dataclass
@@ -40,6 +40,7 @@ class Moment:
 class Replaced:
     contents: Contents
     snapshot: Path  # salvaged from the folders that were set aside
+    images: dict  # those folders
 
 
 class Ledger:
@@ -57,13 +58,14 @@ class Ledger:
         self.last_nightlies.append(self.moments[-1].nightly)
 
     def salvage_newest(self, commands):
-        """Each command begins with its file. The newest of these must hold every acknowledged write."""
+        """Each host's command begins with FILE --data-dir FOLDER. The newest file must hold every acknowledged write."""
         def end_of(command):
             said = self.site.run("etcdutl", "snapshot", "salvage", *command)
             return [int(number) for number in re.search(r"term (\d+), entry (\d+)", said).groups()]
         newest = max(commands, key=end_of)[0]
         self.check_file(newest, self.site.acknowledged, "the data that was set aside")
-        self.replaced.append(Replaced(self.site.acknowledged, shutil.copy(newest, self.site.new_path("undo"))))
+        images = {host: Image(command[2], host.peer_url, list(host.flags)) for host, command in zip(self.site.members, commands)}
+        self.replaced.append(Replaced(self.site.acknowledged, shutil.copy(newest, self.site.new_path("undo")), images))
 
     def keep_moment(self):
         site = self.site
@@ -141,4 +143,5 @@ class Ledger:
             assert not seen["healthy"] or seen["faults_total"] or seen["lost_seconds"], "a loss stays green: %s" % seen
         for path in self.site.archive.files("bases"):
             os.unlink(path)
+        self.site.restart_archiver()  # it looks at its start, and then hourly
         self.site.until(is_red)

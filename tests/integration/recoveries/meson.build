@@ -2,7 +2,7 @@
 recovery_sequences = [files('sequences_test.py'), etcd_exe, disk_fault]
 process_tests += [
   ['recoveries-undo', 'ordinary', [recovery_sequences, 'restore', 'unmounted', 'shortcut:2:interrupted', 'undo:1:far:day']],
-  ['recoveries-going-back', 'ordinary', [recovery_sequences, 'bump', 'revert_all:1:far', 'etcd', 'revert_one:2:far']],
+  ['recoveries-going-back', 'ordinary', [recovery_sequences, 'bump', 'put_back', 'etcd', 'revert_one:2:far']],
   ['recoveries-seeded', 'release', [recovery_sequences, '--seed', '1']],
 ]
 foreach part : range(6)

@@ -113,14 +113,18 @@ def shortcut(scene):
     restore_by_shortcut(scene, scene.moment.nightly, scene.moment.contents)
 
 
-@step
-def undo(scene):
-    """Of the last restore, or of the last two."""
+def state_to_return_to(scene):
+    """From before the last restore, or before the last two."""
     ledger = scene.ledger
     if not ledger.replaced:
         restore(scene)
         ledger.check()
-    wanted = ledger.replaced[-2:][0 if scene.is_far else -1]
+    return ledger.replaced[-2:][0 if scene.is_far else -1]
+
+
+@step
+def undo(scene):
+    wanted = state_to_return_to(scene)
     restore_by_shortcut(scene, wanted.snapshot, wanted.contents)
 
 
@@ -290,15 +294,25 @@ def revert_one(scene):
     repair(scene)
 
 
-@step
-def revert_all(scene):
+def revert_all_to(scene, state):
     set_all_aside(scene)
-    for host, image in scene.moment.images.items():
+    for host, image in state.images.items():
         copy_tree(image.data, host.data)
         host.move_to(image.peer_url)
         host.flags = list(image.flags)
-    scene.ledger.go_back(scene.moment.contents)
+    scene.ledger.go_back(state.contents)
     scene.site.start_all()
+
+
+@step
+def revert_all(scene):
+    revert_all_to(scene, scene.moment)
+
+
+@step
+def put_back(scene):
+    """Undoes a restore with the old directories."""
+    revert_all_to(scene, state_to_return_to(scene))
 
 
 # ── Other programs ───────────────────────────────────────────────────────────────────────────────────────────────────
