@@ -5,6 +5,7 @@
 #include "config/config.h"
 #include "io/lookup.h"
 #include "server/container_health.h"
+#include "server/process_exit.h"
 #include "server/supervisor.h"
 
 #include <signal.h>
@@ -203,7 +204,7 @@ static int start(const struct proxy_command *command, const void *options)
     static const int fds[] = {STDERR_FILENO};
     struct proxy_process process = {.options = options};
     arena_init(&process.arena, 4096);
-    (void)signal(SIGPIPE, SIG_IGN);
+    process_ignore_signals();
     listeners_raise_limit();
     log_init(&(struct log_config){.level = LOG_INFO, .fds = fds, .fd_count = 1});
     err e = run(&process, command);

@@ -273,3 +273,12 @@ err startup_open(struct boot *self, const struct startup_config *config, const c
     }
     return check(&start, ERR_IO, "files keep changing in", start.data_dir);
 }
+
+bool startup_log_is_locked(const struct io_fs *fs, const char *log_dir)
+{
+    struct wal_log *log = NULL;
+    struct bytes unused;
+    err e = wal_log_lock(&(struct wal_log_config){.fs = fs, .dir = log_dir}, &log, &unused);
+    wal_log_free(log);
+    return err_is(e, ERR_LOCKED);
+}

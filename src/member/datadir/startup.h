@@ -10,3 +10,5 @@
  */
 MUST err startup_open(struct boot *self, const struct startup_config *config,
                       const char **ret_reason);
+/* Whether a member or a tool uses the write-ahead log in this directory. */
+bool startup_log_is_locked(const struct io_fs *fs, const char *log_dir);

@@ -551,7 +551,13 @@ static err try_directory(struct member_run *self, unsigned failed_reads, const c
         .now_s = clock_wall_ns() / NS_PER_S,
         .failed_reads = failed_reads,
         .replacement = &self->replacer.replacement};
-    return startup_open(&self->life->boot, &startup, ret_reason);
+    err e = startup_open(&self->life->boot, &startup, ret_reason);
+    if (!err_is(e, ERR_LOCKED))
+        return e;
+    TRY(replacer_await_lock(&self->replacer, self->life->boot.log_dir, *ret_reason));
+    life_stop(self->life);
+    life_free(TAKE(self->life));
+    return try_directory(self, failed_reads, ret_reason);
 }
 
 static err open_directory(struct member_run *self, const char **ret_reason)
@@ -704,7 +710,7 @@ int member_run(const struct config *config)
     self->problem = PROBLEM_ID("start");
     self->fs = member_files(config);
     arena_init(&self->reasons, 256);
-    (void)signal(SIGPIPE, SIG_IGN);
+    process_ignore_signals();
     listeners_raise_limit();
     pages_probe();
     member_services_register(config);

@@ -63,6 +63,16 @@ void ending_after(unsigned limit_ms, int result)
     (void)setitimer(ITIMER_REAL, &limit, NULL);
 }
 
+void process_ignore_signals(void)
+{
+    static const int numbers[] = {SIGPIPE, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM,
+                                  SIGPROF, SIGIO,   SIGPWR,  SIGXCPU, SIGXFSZ};
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        (void)signal(numbers[i], SIG_IGN);
+    for (int number = SIGRTMIN; number <= SIGRTMAX; number++)
+        (void)signal(number, SIG_IGN);
+}
+
 void process_remember(char **argv)
 {
     size_t count = 0;

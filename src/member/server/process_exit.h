@@ -21,6 +21,8 @@ void ending_restore(const struct ending_handlers *handlers);
 #define MEMBER_RESTARTS (-2)
 void ending_after(unsigned limit_ms, int result);
 
+/* Ignores the signals that etcd survives, such as the SIGUSR1 of a log rotation. */
+void process_ignore_signals(void);
 /* Notes arguments and environment for process_restart, before anything changes them. */
 void process_remember(char **argv);
 /* Runs the program anew in this process, as it was started. Exits with 1 if that fails, which

@@ -6,12 +6,15 @@
 #include "base/metrics.h"
 #include "base/seed.h"
 #include "datadir/repair_record.h"
+#include "datadir/startup.h"
 #include "server/process_exit.h"
 #include "server/repair.h"
 
 #define PAUSE_MS       500
 #define PAUSE_MS_MAX   10000
 #define LOG_IS_DAMAGED "the write-ahead log is damaged"
+#define LOCK_WAIT_MS   60000
+#define LOCK_POLL_MS   100
 #define SAY_MS         60000
 /* A new log and its spare segments, and those of an empty store. */
 #define FRESH_BYTES (4 * (uint64_t)WAL_SEGMENT_BYTES)
@@ -73,6 +76,24 @@ err replacer_pause(struct replacer *self, const char **ret_reason)
     io_loop_timer_after(loop, &self->pause_timer,
                         pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
     io_loop_run(loop);
+    self->tried_ms = clock_mono_ms();
+    return OK;
+}
+
+/* The peer port stays closed, because the process that has the lock speaks for this member. */
+err replacer_await_lock(struct replacer *self, const char *log_dir, const char *cause)
+{
+    struct io_loop *loop = self->config.loop;
+    self->locked_until_ms = self->locked_until_ms ?: clock_mono_ms() + LOCK_WAIT_MS;
+    do {
+        if (clock_mono_ms() >= self->locked_until_ms)
+            return ERR_LOCKED;
+        replacer_say_waiting(
+            self, "another process uses the data directory; waiting up to a minute for it to exit",
+            cause);
+        io_loop_timer_after(loop, &self->pause_timer, LOCK_POLL_MS);
+        io_loop_run(loop);
+    } while (startup_log_is_locked(self->config.fs, log_dir));
     self->tried_ms = clock_mono_ms();
     return OK;
 }

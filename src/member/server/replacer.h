@@ -33,7 +33,8 @@ struct replacer {
     struct replacement replacement;
     struct peer_lobby *lobby; /* takes the peer port's connections; NULL: the member does */
     struct io_timer pause_timer, damage_timer;
-    uint64_t tried_ms; /* when the last try to start began */
+    uint64_t tried_ms;        /* when the last try to start began */
+    uint64_t locked_until_ms; /* the end of the wait for the lock; 0: it has not begun */
     bool is_damaged;
     uint64_t damaged_ms;
     uint32_t said_crc; /* of the reason for waiting that was logged last, */
@@ -48,6 +49,9 @@ void replacer_done(struct replacer *self);
 void replacer_say_waiting(struct replacer *self, const char *reason, const char *cause);
 /* Serves the lobby until the next try is due. Fails: if the peer port cannot be listened on. */
 MUST err replacer_pause(struct replacer *self, const char **ret_reason);
+/* Waits until the log's lock is free, as a successor must in a rolling update of a Deployment.
+ * Fails: ERR_LOCKED, a minute after the first call. */
+MUST err replacer_await_lock(struct replacer *self, const char *log_dir, const char *cause);
 /* The start has succeeded: the peer port is the member's from here on. */
 void replacer_opened(struct replacer *self);
 void replacer_view_changed(struct replacer *self);

@@ -8,6 +8,7 @@
 #include "datadir/remedy.h"
 #include "datadir/repair_record.h"
 #include "datadir/restored.h"
+#include "datadir/startup.h"
 #include "io/dir.h"
 #include "io/path.h"
 #include "offline/export.h"
@@ -147,21 +148,11 @@ static err check_empty(struct restoring *self, const char *path, const char *wha
     return e.code ? e : ERR_EXISTS;
 }
 
-static bool member_runs(const char *wal_dir)
-{
-    const struct wal_log_config config = {
-        .fs = &io_fs_real, .dir = wal_dir, .fatal = offline_disk_failed};
-    struct wal_log *log = NULL;
-    struct bytes unused;
-    err e = wal_log_lock(&config, &log, &unused);
-    wal_log_free(log);
-    return err_is(e, ERR_LOCKED);
-}
-
 static err check_stopped(struct restoring *self)
 {
-    if (!member_runs(arena_printf(self->arena, "%s/member/wal", self->data)) &&
-        !(*self->options->wal_dir && member_runs(self->options->wal_dir)))
+    if (!startup_log_is_locked(&io_fs_real,
+                               arena_printf(self->arena, "%s/member/wal", self->data)) &&
+        !(*self->options->wal_dir && startup_log_is_locked(&io_fs_real, self->options->wal_dir)))
         return OK;
     *self->ret_reason = arena_printf(self->arena, "a member runs in %s; stop it first", self->data);
     return ERR_LOCKED;
@@ -303,7 +294,8 @@ static err copy_v2_backup(struct restoring *self)
 /* The copy of a running member's folder may be torn, which says nothing about that member. */
 static err blame_running(struct restoring *self, err e)
 {
-    if (e.code && member_runs(arena_printf(self->arena, "%s/member/wal", self->options->snapshot)))
+    if (e.code && startup_log_is_locked(&io_fs_real, arena_printf(self->arena, "%s/member/wal",
+                                                                  self->options->snapshot)))
         *self->ret_reason = arena_printf(
             self->arena, "a member runs in %s; stop it first, or use etcdctl snapshot save",
             self->options->snapshot);

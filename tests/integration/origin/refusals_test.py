@@ -66,7 +66,8 @@ def directories_of_others():
         write(first, 1)
         second.stop()
         second.wal_dir = first.wal_dir
-        refused(second, first.wal_dir, "locked by another process", "stop the member")
+        second.start().wait_for_log(first.wal_dir, "locked by another process", "stop the member")
+        second.stop()
         cluster.halt()
         refused(second, "do not belong together", second.dir, first.wal_dir)
         os.unlink(glob.glob(second.dir + "/member/store/*/origin")[0])  # as an earlier release has left it

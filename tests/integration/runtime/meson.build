@@ -1,6 +1,7 @@
 # The running member: its start, settings, resources, log and stop.
 process_tests += [
   ['runtime-stop', 'essential', [files('stop_test.py'), etcd_exe, disk_fault]],
+  ['runtime-process', 'ordinary', [files('process_test.py'), etcd_exe, clock_shift]],
   ['runtime-settings', 'ordinary', [files('settings_test.py'), etcd_exe], {'fronts': 0}],
   ['runtime-addresses', 'ordinary', [files('addresses_test.py'), etcd_exe, etcdctl_exe]],
   ['runtime-image', 'release', [files('image_test.py'), etcd_exe, etcdutl_exe], {'build': 'plain', 'fronts': 3}],
