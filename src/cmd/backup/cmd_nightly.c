@@ -7,6 +7,8 @@
 #include "backup/textfile.h"
 #include "base/check.h"
 #include "base/number.h"
+#include "base/time_text.h"
+#include "base/units.h"
 #include "objects/objects.h"
 
 #include <inttypes.h>
@@ -14,7 +16,6 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
-#include <time.h>
 #include <unistd.h>
 
 #define SHORT_STEP_S 20
@@ -41,6 +42,15 @@ static bool take_seconds(const char *name, const char *fallback, int64_t *ret_se
     return true;
 }
 
+/* NULL for a user who cannot write there. */
+static const char *record_in_state_dir(struct arena *arena)
+{
+    const char *dir = setting_or("BACKUP_STATE_DIR", NULL);
+    if (!dir || (mkdir(dir, 0700) != 0 && access(dir, W_OK) != 0))
+        return NULL;
+    return arena_printf(arena, "%s/etcd-backup.prom", dir);
+}
+
 static bool nightly_init(struct nightly *self, struct ctl *ctl)
 {
     struct utsname system;
@@ -53,6 +63,7 @@ static bool nightly_init(struct nightly *self, struct ctl *ctl)
         .metrics =
             setting_or("BACKUP_METRICS", textfile_default_path("etcd-backup.prom", &ctl->arena)),
     };
+    self->record = self->metrics ? self->metrics : record_in_state_dir(&ctl->arena);
     self->unfinished =
         arena_printf(&ctl->arena, "%s/.etcd-snapshot-%s.%d.new", self->dir, self->host, getpid());
     if (objects_place_is_url(self->dir))
@@ -71,8 +82,8 @@ static bool nightly_init(struct nightly *self, struct ctl *ctl)
 static int64_t step_recall(const void *ctx)
 {
     const struct nightly *self = ctx;
-    reach_load(&self->findings->snapshots, self->metrics);
-    reach_load(&self->findings->copies, self->metrics);
+    reach_load(&self->findings->snapshots, self->record);
+    reach_load(&self->findings->copies, self->record);
     return 0;
 }
 
@@ -97,10 +108,8 @@ static int64_t step_copy_only(const void *ctx)
 
 static void print_reach(const struct reach *reach, const char *kind)
 {
-    struct tm moment;
-    char text[sizeof "YYYY-MM-DDTHH:MM:SSZ"];
-    if (reach->oldest_s && gmtime_r(&(time_t){reach->oldest_s}, &moment) &&
-        strftime(text, sizeof text, "%FT%TZ", &moment))
+    char text[TIME_TEXT_BYTES];
+    if (reach->oldest_s > 0 && time_text_format((uint64_t)reach->oldest_s * NS_PER_S, text))
         printf("oldest %s: %s\n", kind, text);
     if (reach->lost_count)
         printf("lost: the %s of %" PRId64 " of the last %zu days that had one\n", kind,
@@ -171,7 +180,7 @@ static bool write_metrics(const struct nightly *self, bool has_failed, int64_t s
         lost_gauge(&found->snapshots, of_snapshots, arena),
         lost_gauge(&found->copies, of_copies, arena),
     };
-    return textfile_write(self->metrics, gauges, COUNT(gauges), arena);
+    return textfile_write(self->record, gauges, COUNT(gauges), arena);
 }
 
 /* ── The command ── */
@@ -184,9 +193,10 @@ static bool back_up(const struct nightly *self)
         backup_say(0, "the backup failed; the %ssnapshots in %s are kept",
                    self->findings->has_removed_snapshots ? "remaining " : "", self->dir);
     int64_t saved_at_s = step_run(self, step_tidy, SHORT_STEP_S);
-    if (self->metrics && self->copy_to)
+    if (self->record && self->copy_to)
         (void)step_run(self, step_measure_copies, SHORT_STEP_S);
-    if (self->metrics && !write_metrics(self, has_failed, saved_at_s < 0 ? 0 : saved_at_s))
+    if (self->record && !write_metrics(self, has_failed, saved_at_s < 0 ? 0 : saved_at_s) &&
+        self->metrics)
         has_failed = true;
     if (result == STEP_LACKS_SPACE && self->copy_to)
         (void)step_run(self, step_copy_only, self->timeout_s);
@@ -201,7 +211,7 @@ static void begin_findings(struct nightly *self)
                arena_printf(arena, "%s/%s", self->dir, self->host), arena);
     reach_init(&self->findings->copies, "copy",
                arena_printf(arena, "%s/%s", self->copy_to ? self->copy_to : "", self->host), arena);
-    if (self->metrics)
+    if (self->record)
         (void)step_run(self, step_recall, SHORT_STEP_S);
 }
 

@@ -21,6 +21,7 @@ struct nightly {
     struct ctl *ctl;
     const char *dir, *host;
     const char *copy_to, *metrics; /* may be NULL */
+    const char *record;            /* the file that remembers the days (reach.h); may be NULL */
     const char *unfinished;        /* the path of this run's snapshot until it is verified */
     uint64_t keep;                 /* 0: all */
     int64_t timeout_s, max_age_s;

@@ -31,6 +31,7 @@ struct file {
 struct files {
     struct file *items; /* the last name first */
     size_t count;
+    err listed; /* after a failure, there may be more */
 };
 
 /* The plain files whose names are this host's between two patterns of fnmatch. */
@@ -43,19 +44,22 @@ static struct files find_files(const struct nightly *self, const char *before, c
     pattern = arena_printf(arena, "%s%s", pattern, after);
     AUTO(io_names_done) struct io_names names = {0};
     int dir;
-    if (!err_ok(
-            io_open(&io_fs_real, IO_CWD, self->dir, IO_READ | IO_DIRECTORY | IO_FOLLOW, 0, &dir)))
-        return (struct files){0};
-    err listed = io_list(&io_fs_real, dir, &names);
+    err listed =
+        io_open(&io_fs_real, IO_CWD, self->dir, IO_READ | IO_DIRECTORY | IO_FOLLOW, 0, &dir);
+    if (!err_ok(listed))
+        return (struct files){.listed = err_is(listed, ERR_NOT_FOUND) ? OK : listed};
+    listed = io_list(&io_fs_real, dir, &names);
     io_close(&io_fs_real, dir);
-    struct files found = {ARENA_ARRAY(arena, struct file, names.count)};
+    struct files found = {ARENA_ARRAY(arena, struct file, names.count), .listed = listed};
     for (size_t i = names.count; err_ok(listed) && i-- > 0;) {
         const char *name = names.names[i].text;
         if (fnmatch(pattern, name, FNM_EXTMATCH) != 0)
             continue;
         const char *path = arena_printf(arena, "%s/%s", self->dir, name);
         struct stat status;
-        if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
+        if (lstat(path, &status) != 0)
+            found.listed = errno == ENOENT ? found.listed : err_from_errno(errno);
+        else if (S_ISREG(status.st_mode))
             found.items[found.count++] = (struct file){path, status.st_mtime};
     }
     return found;
@@ -64,6 +68,12 @@ static struct files find_files(const struct nightly *self, const char *before, c
 static struct files find_snapshots(const struct nightly *self)
 {
     return find_files(self, "etcd-snapshot-" DAY "-", ".db");
+}
+
+static bool is_complete(const struct nightly *self, struct files files)
+{
+    return err_ok(files.listed) ||
+           backup_say(false, "cannot list %s: %s", self->dir, err_text(files.listed));
 }
 
 /* A snapshot from a night with a wrong clock would count as the newest for years, and hide that
@@ -190,7 +200,8 @@ static struct stock stock_of(const struct nightly *self)
 void nightly_measure(const struct nightly *self)
 {
     const struct stock stock = stock_of(self);
-    reach_measure(&self->findings->snapshots, &stock);
+    if (err_ok(find_snapshots(self).listed))
+        reach_measure(&self->findings->snapshots, &stock);
 }
 
 /* ── Disk space ── */
@@ -229,15 +240,38 @@ static void prepare_disk(void *download, uint64_t bytes)
 
 enum standing { STANDING_SILENT, STANDING_LEADERLESS, STANDING_GOOD };
 
+static struct client_request request_of(const struct ctl *ctl, const struct client_method *method,
+                                        const ProtobufCMessage *message)
+{
+    return (struct client_request){.method = method,
+                                   .message = message,
+                                   .timeout_ms = ctl_timeout_ms(ctl),
+                                   .endpoint = CLIENT_ANY_ENDPOINT};
+}
+
+/* After a failed snapshot. The list of users needs the same role. */
+static const char *login_advice(struct ctl *ctl)
+{
+    const Etcdserverpb__AuthUserListRequest message = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+    struct client_request request = request_of(ctl, &client_auth_user_list, &message.base);
+    request.arena = &ctl->arena;
+    return link_login_advice(client_call_wait(ctl->client, &request).text);
+}
+
 static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
                                   struct nightly_snapshot *saved)
 {
-    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const Etcdserverpb__StatusRequest message = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const struct client_request request =
+        request_of(ctl, &client_maintenance_status, &message.base);
     const ProtobufCMessage *response;
+    const char *error = "";
     ctl->options.endpoints = endpoint;
-    if (ctl_connect(ctl, endpoint) ||
-        ctl_call(ctl, &client_maintenance_status, &request.base, &response)) {
-        backup_say(0, "no status from %s", endpoint.items[0]);
+    if (ctl_connect(ctl, endpoint) || ctl_try(ctl, &request, &response, &error)) {
+        if (*error)
+            (void)ctl_fail(CTL_ERROR, "%s", error);
+        backup_say(0, "no status from %s%s", endpoint.items[0],
+                   link_login_advice(bytes_str(error)));
         return STANDING_SILENT;
     }
     const Etcdserverpb__StatusResponse *status = (const void *)response;
@@ -251,11 +285,8 @@ static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
 static uint64_t ask_history(struct ctl *ctl)
 {
     const Coraclepb__HistoryRequest message = CORACLEPB__HISTORY_REQUEST__INIT;
-    const struct client_request request = {.method = &client_inspect_history,
-                                           .message = &message.base,
-                                           .timeout_ms = ctl_timeout_ms(ctl),
-                                           .endpoint = CLIENT_ANY_ENDPOINT,
-                                           .arena = &ctl->arena};
+    struct client_request request = request_of(ctl, &client_inspect_history, &message.base);
+    request.arena = &ctl->arena;
     const struct client_result result = client_call_wait(ctl->client, &request);
     return result.status == GRPC_OK ? ((const Coraclepb__HistoryResponse *)result.response)->id : 0;
 }
@@ -277,8 +308,9 @@ static bool save_unfinished(const struct nightly *self, struct nightly_snapshot 
         space_explains_failure(&(struct space){self->dir}, download.bytes))
         step_abandon(STEP_LACKS_SPACE);
     if (reason)
-        return backup_say(false, "no valid snapshot from %s: %s",
-                          self->ctl->options.endpoints.items[0], reason);
+        return backup_say(false, "no valid snapshot from %s: %s%s",
+                          self->ctl->options.endpoints.items[0], reason,
+                          download.bytes ? "" : login_advice(self->ctl));
     snapshot_lineage_note_history(self->unfinished, saved->history_id);
     return true;
 }
@@ -485,7 +517,7 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
     saved->path = path;
-    return remove_oldest(self, path) && remove_superseded(self) &&
+    return is_complete(self, earlier) && remove_oldest(self, path) && remove_superseded(self) &&
            remove_before_restores(self, &stock);
 }
 
@@ -494,6 +526,10 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
 bool nightly_check(const struct nightly *self)
 {
     struct files snapshots = find_snapshots(self);
+    if (!is_complete(self, snapshots)) {
+        printf("unreadable: %s\n", self->dir);
+        return false;
+    }
     if (!snapshots.count) {
         printf("no snapshot of %s in %s\n", self->host, self->dir);
         return false;

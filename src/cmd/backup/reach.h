@@ -2,7 +2,8 @@
  *
  * A listing cannot tell a loss from a young installation, a missed night or a raised BACKUP_KEEP.
  * So the newest BACKUP_KEEP days that have had a backup are remembered, in a comment of the metrics
- * file. That file outlives the backups' disk.
+ * file. That file outlives the backups' disk. If nobody collects metrics, it lies in the state
+ * directory.
  *
  *     # days KIND PLACE YYYYMMDD...       PLACE is a checksum, so another place begins anew
  *

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define INSTALLED_FILE SETTINGS_DIR "/etcd/backup.conf"
+#define STATE_DIR      "/var/lib/etcd-backup"
 #define FILE_BYTES_MAX (256 << 10)
 
 /* Variables that stand for a flag, in every command that has the flag. */
@@ -46,10 +47,10 @@ const char *setting_or(const char *name, const char *fallback)
 static bool is_known(const char *name)
 {
     static const char *const names[] = {
-        "BACKUP_DIR",           "BACKUP_KEEP",       "BACKUP_TIMEOUT", "BACKUP_MAX_AGE",
-        "BACKUP_METRICS",       "BACKUP_COPY_TO",    "BACKUP_ARCHIVE", "BACKUP_S3_ADDRESSING",
-        "BACKUP_S3_ENCRYPTION", "BACKUP_S3_KMS_KEY", "HTTPS_PROXY",    "NO_PROXY",
-        "BACKUP_KEY_FILE",      "BACKUP_MEMBER_DIR",
+        "BACKUP_DIR",           "BACKUP_KEEP",       "BACKUP_TIMEOUT",   "BACKUP_MAX_AGE",
+        "BACKUP_METRICS",       "BACKUP_COPY_TO",    "BACKUP_ARCHIVE",   "BACKUP_S3_ADDRESSING",
+        "BACKUP_S3_ENCRYPTION", "BACKUP_S3_KMS_KEY", "HTTPS_PROXY",      "NO_PROXY",
+        "BACKUP_KEY_FILE",      "BACKUP_MEMBER_DIR", "BACKUP_STATE_DIR",
     };
     for (unsigned i = 0; i < COUNT(names); i++)
         if (strcmp(name, names[i]) == 0)
@@ -241,6 +242,8 @@ int settings_apply(const struct command *root, struct strings *args, struct aren
     int code = path ? load_file(path, arena) : 0;
     if (code)
         return code;
+    if (path && strcmp(path, INSTALLED_FILE) == 0) /* another file's job must not share its state */
+        CHECK(setenv("BACKUP_STATE_DIR", STATE_DIR, false) == 0);
     unset_overridden(&call.global, arena);
     separate_endpoints(arena);
     return call_complete(&call, args, arena);

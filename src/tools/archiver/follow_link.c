@@ -20,6 +20,16 @@ err link_fail(struct link *self, const char *format, ...)
     return ERR_UNREACHABLE;
 }
 
+const char *link_login_advice(struct bytes error)
+{
+    const err refusals[] = {ERR_USER_EMPTY, ERR_AUTH_FAILED, ERR_PERMISSION_DENIED};
+    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]) && error.len; i++)
+        if (memmem(error.data, error.len, err_text(refusals[i]), strlen(err_text(refusals[i]))))
+            return "; authentication is on, and a backup needs the role root: set "
+                   "ETCDCTL_USER='root:PASSWORD' in backup.conf";
+    return "";
+}
+
 err link_fail_call(struct link *self, const char *what, const struct client_result *result)
 {
     if (!self->ctl.client) /* link_done is ending the call */
@@ -29,8 +39,8 @@ err link_fail_call(struct link *self, const char *what, const struct client_resu
                                : client_endpoint(self->ctl.client, (unsigned)self->endpoint);
     struct bytes why = result->text.len ? result->text : BYTES_LIT("the member has ended the call");
     why = result->detail.len ? result->detail : why;
-    return link_fail(self, "cannot %s at %s: %.*s", what, endpoint, (int)why.len,
-                     (const char *)why.data);
+    return link_fail(self, "cannot %s at %s: %.*s%s", what, endpoint, (int)why.len,
+                     (const char *)why.data, link_login_advice(result->text));
 }
 
 struct client_request link_request(struct link *self, const struct client_method *method,
@@ -61,7 +71,8 @@ static err ask_history(struct link *self, struct arena *arena, uint64_t *ret_id)
     self->lacks_history = result.status == GRPC_UNIMPLEMENTED;
     const Coraclepb__HistoryResponse *history =
         result.status == GRPC_OK ? (const void *)result.response : NULL;
-    self->lacks_v2 = history && (history->hides_v2_keys || history->has_v2_store);
+    if (!self->lacks_history)
+        self->lacks_v2 = history && (history->hides_v2_keys || history->has_v2_store);
     /* Such a watch would skip revisions. With a password the archive goes on without a gap. */
     if (history && history->hides_v2_keys)
         return link_fail(self,
@@ -125,13 +136,13 @@ err link_probe(struct link *self, struct link_probe *ret_probe)
     if (result.status != GRPC_OK)
         return link_fail_call(self, "get the status", &result);
     uint64_t history_id = 0;
-    if (!self->lacks_history) {
-        TRY(ask_history(self, &arena, &history_id));
-        if (self->lacks_history)
-            self->lacks_v2 = link_is_etcd_with_v2(
-                &self->ctl, client_endpoint(self->ctl.client, (unsigned)self->endpoint),
-                (const void *)result.response);
-    }
+    /* Each time, because the member may have moved from etcd to Coracle during this link. */
+    bool lacked_history = self->lacks_history;
+    TRY(ask_history(self, &arena, &history_id));
+    if (self->lacks_history && !lacked_history)
+        self->lacks_v2 = link_is_etcd_with_v2(
+            &self->ctl, client_endpoint(self->ctl.client, (unsigned)self->endpoint),
+            (const void *)result.response);
     *ret_probe = (struct link_probe){
         .cluster_id = header->cluster_id,
         .history_id = history_id,

@@ -17,7 +17,7 @@
 struct link {
     struct ctl ctl;
     int endpoint;
-    bool lacks_history; /* the member does not serve that call */
+    bool lacks_history; /* by the last probe, the member does not serve that call */
     bool lacks_v2;      /* by the last probe, a watch would miss changes of v2 keys */
     char failure[512];
 };
@@ -61,6 +61,9 @@ struct client_request link_request(struct link *self, const struct client_method
 /* Each keeps the first failure only. */
 err link_fail(struct link *self, const char *format, ...) __attribute__((format(printf, 2, 3)));
 err link_fail_call(struct link *self, const char *what, const struct client_result *result);
+
+/* What to append to a member's error: "" unless the member has refused the login. */
+const char *link_login_advice(struct bytes error);
 
 /* Borrows the key and the value. */
 struct wire_kv link_kv(const Mvccpb__KeyValue *kv);

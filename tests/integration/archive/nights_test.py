@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 from harness import foreign
-from harness.client import Client
+from harness.client import Client, rpc
 from harness.clock import DAY_S
 from harness.cluster import Cluster
 from harness.disks import MKFS, hide_mounts
@@ -231,11 +231,45 @@ def sixty_nights(member):
     assert set(missed["this"]) <= taken.keys() & missed["0.4.0"]
 
 
+@both_kinds
+def a_loss_is_known_without_metrics(site):
+    """An empty file system hides any folder of the node exporter."""
+    site.settings |= {"BACKUP_METRICS": "", "BACKUP_STATE_DIR": site.disk.parent / "state"}
+    if os.path.isdir("/var/lib/prometheus"):
+        run("mount", "-t", "tmpfs", "tmpfs", "/var/lib/prometheus")
+    site.nights(2)[0].unlink()
+    assert "lost: the %s of 1 " % site.kind in site.run("--check").stdout
+
+
+def an_unreadable_folder_is_not_empty(member):
+    with open_site(member) as site:
+        folder = site.settings["BACKUP_DIR"] = site.disk / "folder"
+        site.night()
+        folder.rename(site.disk / "aside")
+        folder.symlink_to(folder)  # not even root can list that
+        assert site.run("--check", status=1).stdout == "unreadable: %s\n" % folder
+
+
+def a_refused_login_names_its_setting(_):
+    with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster, open_site(cluster.members[0]) as site:
+        with Client(cluster.members[0]) as client:
+            for name in "root", "ann":
+                client.call("UserAdd", rpc.AuthUserAddRequest(name=name, password="secret"))
+            client.call("UserGrantRole", rpc.AuthUserGrantRoleRequest(user="root", role="root"))
+            client.call("AuthEnable", rpc.AuthEnableRequest())
+        for user in "", "root:wrong", "ann:secret":
+            site.settings["ETCDCTL_USER"] = user
+            assert "ETCDCTL_USER='root:PASSWORD' in backup.conf" in site.night(status=1).stderr, user
+        site.settings["ETCDCTL_USER"] = "root:secret"
+        site.night()
+
+
 def main():
     if not hide_mounts():
         skip("mounts are not permitted")
     cases = [a_tight_night_costs_two_or_none, failed_nights_share_the_allowance, a_small_disk_rotates,
-             only_an_early_deletion_is_a_loss, one_from_before_a_restore_waits_for_its_turn]
+             only_an_early_deletion_is_a_loss, one_from_before_a_restore_waits_for_its_turn,
+             a_loss_is_known_without_metrics, an_unreadable_folder_is_not_empty, a_refused_login_names_its_setting]
     with Cluster(ETCD) as cluster:
         grow(cluster.members[0], 0, 512 * KIB)
         run_cases(cases + [a_full_xfs_rotates, sixty_nights] * bool(sys.argv[4:]), cluster.members[0], only=sys.argv[4:])
