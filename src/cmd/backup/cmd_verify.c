@@ -1,7 +1,7 @@
 /* Replays each base up to the next one, as a restore would, and then reads the objects that no such
  * path has needed. It goes on after a fault, so that one run names them all. */
 #include "archive/image.h"
-#include "archive/root.h"
+#include "archive/past.h"
 #include "backup/backup.h"
 #include "backup/days.h"
 #include "backup/reading.h"
@@ -177,15 +177,39 @@ static void verify_present(struct verifying *self)
         (void)fprintf(stderr, "Warning: %s\n", text);
 }
 
+static void verify_past(struct verifying *self)
+{
+    struct reading *reading = &self->reading;
+    const struct archive_catalog *catalog = &reading->catalog;
+    AUTO(archive_past_done) struct archive_past past = {0};
+    (void)check(self, archive_past_load(&past, &reading->archive, &reading->root,
+                                        catalog->timelines[catalog->count - 1].number));
+    for (size_t i = 0; i < past.count; i++) {
+        const struct archive_period *period = &past.periods[i];
+        const struct archive_root_row *row = archive_root_row_of(&reading->root, period->timeline);
+        (void)check(self, archive_period_check(period, &reading->archive));
+        /* Only a warning, because removing its folder is the way to discard a timeline. */
+        if (row && row->predecessor && !archive_catalog_find(catalog, row->predecessor) &&
+            period->from_ms == period->promised_ms)
+            (void)fprintf(
+                stderr, "Warning: timeline %" PRIu32 " was removed. It held the past before %s.\n",
+                row->predecessor, reading_time(reading, period->from_ms));
+    }
+}
+
 static int verify_all(struct verifying *self)
 {
     const struct archive_catalog *catalog = &self->reading.catalog;
+    const struct archive_timeline *newest = &catalog->timelines[catalog->count - 1];
+    while (newest->undone_ms)
+        newest--;
     size_t bases = 0, changes = 0;
     verify_root(self);
     verify_present(self);
+    verify_past(self);
     for (size_t i = 0; i < catalog->count; i++) {
         const struct archive_timeline *timeline = &catalog->timelines[i];
-        verify_spans(self, timeline, i + 1 == catalog->count);
+        verify_spans(self, timeline, timeline == newest);
         verify_timeline(self, timeline);
         bases += timeline->bases.count;
         changes += timeline->changes.count;

@@ -6,6 +6,7 @@
 #include "backup/space.h"
 #include "backup/step.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "io/resources.h"
 #include "offline/files.h"
 #include "offline/restore.h"
@@ -283,9 +284,10 @@ static void warn_of_past(struct drill *self)
         (void)fputs("Warning: there is no disk space to restore the older moment\n", stderr);
     self->has_past_failed = outcome == FOLLOW_DRILL_FAILED;
     if (self->has_past_failed) /* the playbooks' backups.py looks for "the present restores" */
-        (void)fputs(
-            "Warning: the present restores, but an older moment does not; run etcd-backup verify\n",
-            stderr);
+        (void)fprintf(stderr,
+                      "Warning: the present restores, but an older moment does not; run "
+                      "etcd-backup verify [%s]\n",
+                      PROBLEM_ID("archive-past"));
 }
 
 enum follow_drill_outcome drill_run(struct drill *self)

@@ -1,6 +1,7 @@
 #include "backup/drill_past.h"
 
 #include "archive/moment.h"
+#include "archive/past.h"
 #include "backup/snapshot_maker.h"
 #include "base/seed.h"
 
@@ -11,21 +12,25 @@
 #define ATTEMPTS 2
 
 /* Sets the drill's moment, unless it has one that is still due. */
-static err choose_moment(struct drill_notes *notes, struct archive *archive)
+static err choose_moment(struct drill_notes *notes, struct archive *archive, uint32_t *ret_timeline)
 {
-    AUTO(archive_names_done) struct archive_names bases = {0};
+    AUTO(archive_past_done) struct archive_past past = {0};
     AUTO(archive_root_done) struct archive_root root = {0};
     TRY(archive_open(archive));
-    TRY(archive_list(archive, notes->timeline, ARCHIVE_BASE, &bases));
-    uint64_t now_ms = archive_now_ms();
-    uint64_t from_ms = bases.count ? MIN(bases.items[0].time_ms, now_ms) : now_ms;
     if (archive_root_load(&root, archive).code) /* a restore does not need it */
         root.count = 0;
-    for (size_t i = 0; i < root.count; i++)
-        if (root.rows[i].timeline == notes->timeline && root.rows[i].keep_ms < now_ms - from_ms)
-            from_ms = now_ms - root.rows[i].keep_ms;
+    TRY(archive_past_load(&past, archive, &root, notes->timeline));
+    uint64_t now_ms = archive_now_ms(), from_ms = now_ms;
+    for (size_t i = 0; i < past.count; i++) {
+        TRY(archive_period_check(&past.periods[i], archive));
+        from_ms = MIN(from_ms, past.periods[i].from_ms);
+    }
     if (notes->moment_ms < from_ms || notes->moment_ms > now_ms)
         notes->moment_ms = from_ms + seed_new() % (now_ms - from_ms + 1);
+    *ret_timeline = notes->timeline;
+    for (size_t i = past.count; i-- > 0;)
+        if (past.periods[i].from_ms <= notes->moment_ms)
+            *ret_timeline = past.periods[i].timeline;
     return OK;
 }
 
@@ -64,7 +69,8 @@ static int restore(struct snapshot_maker *maker, uint32_t number, const char *sn
         return pass_over("no revision is known for it");
     int code = snapshot_maker_run(maker, snapshot, NULL);
     if (!code)
-        (void)fprintf(stderr, "Restored it as revision %" PRId64 "\n", goal->revision);
+        (void)fprintf(stderr, "Restored it as revision %" PRId64 " of timeline %" PRIu32 "\n",
+                      goal->revision, number);
     return code;
 }
 
@@ -73,7 +79,8 @@ static enum follow_drill_outcome attempt(const struct drill *drill, const char *
 {
     AUTO(archive_done) struct archive archive;
     archive_init(&archive, drill->place, &(struct objects_settings){0});
-    if (choose_moment(drill->notes, &archive).code) {
+    uint32_t timeline;
+    if (choose_moment(drill->notes, &archive, &timeline).code) {
         (void)ctl_fail(CTL_ERROR, "%s", archive.failure);
         return FOLLOW_DRILL_FAILED;
     }
@@ -82,7 +89,7 @@ static enum follow_drill_outcome attempt(const struct drill *drill, const char *
                             (struct archive_horizon){INT64_MAX, maker.goal.until_ms});
     maker.reading.archive.readers = MIN(maker.reading.archive.readers, readers_max);
     if (!code)
-        code = restore(&maker, drill->notes->timeline, snapshot);
+        code = restore(&maker, timeline, snapshot);
     reading_done(&maker.reading);
     if (maker.lacks_space)
         return FOLLOW_DRILL_SKIPPED;

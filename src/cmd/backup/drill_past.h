@@ -7,6 +7,7 @@
 
 #include "backup/drill.h"
 
-/* Takes the timeline from the drill's notes, and keeps the moment there. Reports on stderr. */
+/* Covers the timelines up to that in the drill's notes, and keeps the moment there. Reports on
+ * stderr. */
 enum follow_drill_outcome drill_past_run(const struct drill *drill, const char *snapshot,
                                          unsigned readers_max);

@@ -1,5 +1,6 @@
 #include "backup/reading.h"
 
+#include "archive/undone.h"
 #include "base/time_text.h"
 #include "base/units.h"
 #include "cli/text.h"
@@ -29,11 +30,13 @@ int reading_open(struct reading *self, struct ctl *ctl, const char *place,
     err e = archive_open(&self->archive);
     if (err_ok(e))
         e = archive_catalog_load(&self->catalog, &self->archive, horizon);
+    if (err_ok(e) && archive_root_load(&self->root, &self->archive).code)
+        archive_root_done(&self->root);
+    if (err_ok(e))
+        e = archive_undone_find(&self->catalog, &self->archive, &self->root, horizon);
     if (e.code)
         return ctl_fail(err_is(e, ERR_USAGE) ? CTL_BAD_ARGS : CTL_ERROR, "%s",
                         self->archive.failure);
-    if (archive_root_load(&self->root, &self->archive).code)
-        archive_root_done(&self->root);
     return CTL_OK;
 }
 

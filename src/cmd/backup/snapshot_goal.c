@@ -76,9 +76,9 @@ int snapshot_goal_choose_timeline(struct snapshot_goal *self, struct reading *re
                                   int64_t number)
 {
     const struct archive_catalog *catalog = &reading->catalog;
-    for (size_t i = 0; i < catalog->count; i++)
-        if (catalog->timelines[i].number == number && catalog->timelines[i].span_count)
-            self->timeline = &catalog->timelines[i];
+    const struct archive_timeline *named = archive_catalog_find(catalog, number);
+    if (named && named->span_count)
+        self->timeline = named;
     if (number || !(self->timeline = archive_catalog_timeline_at(catalog, self->until_ms)))
         return CTL_OK;
     const struct archive_timeline *rival = archive_catalog_rival(catalog, self->timeline);
@@ -164,6 +164,51 @@ static int choose_by_time(struct snapshot_goal *self, struct reading *reading,
     return CTL_OK;
 }
 
+/* When another timeline took its place; 0: none has. */
+static uint64_t replaced_ms(const struct archive_catalog *catalog,
+                            const struct archive_timeline *timeline)
+{
+    if (timeline->undone_ms)
+        return timeline->undone_ms;
+    while (++timeline < catalog->timelines + catalog->count)
+        if (timeline->span_count && !timeline->undone_ms)
+            return timeline->first_ms;
+    return 0;
+}
+
+/* After a wrong restore, the newest timeline holds only that mistake. */
+static void name_replaced(struct reading *reading, const struct archive_timeline *chosen)
+{
+    for (size_t i = reading->catalog.count; i-- > 0;) {
+        const struct archive_timeline *other = &reading->catalog.timelines[i];
+        const struct archive_span *span = archive_timeline_newest(other);
+        uint64_t at_ms = replaced_ms(&reading->catalog, other);
+        if (other == chosen || !span ||
+            at_ms <= archive_root_kept_from_ms(&reading->root, other->number, archive_now_ms()))
+            continue;
+        (void)fprintf(stderr,
+                      "Warning: timeline %" PRIu32
+                      " was replaced at %s, as happens in a restore. "
+                      "For the data from before, up to revision %" PRId64
+                      ", use --timeline=%" PRIu32 "\n",
+                      other->number, reading_time(reading, at_ms), span->last, other->number);
+    }
+}
+
+/* Whether the cluster has left `other` for a history that it had before. */
+static bool was_undone(const struct archive_root *root, const struct archive_timeline *other,
+                       const struct archive_timeline *chosen)
+{
+    const struct archive_root_row *left = archive_root_row_of(root, other->number);
+    const struct archive_root_row *own = archive_root_row_of(root, chosen->number);
+    if (left && own && archive_histories_differ(left->history_id, own->history_id))
+        for (size_t i = 0; i < root->count; i++)
+            if (root->rows[i].timeline < left->timeline &&
+                root->rows[i].history_id == own->history_id)
+                return true;
+    return other->undone_ms != 0;
+}
+
 static int choose_newest(struct snapshot_goal *self, struct reading *reading,
                          const struct snapshot_options *options)
 {
@@ -172,6 +217,8 @@ static int choose_newest(struct snapshot_goal *self, struct reading *reading,
     const struct archive_timeline *timeline = self->timeline;
     if (!timeline)
         return ctl_fail(CTL_ERROR, "there is nothing to restore; see etcd-backup list");
+    if (!options->timeline)
+        name_replaced(reading, timeline);
     const struct archive_span *span = archive_timeline_newest(timeline);
     const struct archive_span *last = &timeline->spans[timeline->span_count - 1];
     if (span != last)
@@ -180,7 +227,8 @@ static int choose_newest(struct snapshot_goal *self, struct reading *reading,
     for (size_t i = 0; i < reading->catalog.count; i++) {
         const struct archive_timeline *other = &reading->catalog.timelines[i];
         const struct archive_span *its = archive_timeline_newest(other);
-        if (is_allowed(other, options) && its && its->last > span->last)
+        if (is_allowed(other, options) && its && its->last > span->last &&
+            !was_undone(&reading->root, other, timeline))
             return ctl_fail(CTL_ERROR,
                             "timeline %" PRIu32 " is the newest, but timeline %" PRIu32
                             " reaches a higher revision: choose one with --timeline",

@@ -359,12 +359,24 @@ void archive_catalog_done(struct archive_catalog *self)
 
 /* ── Timelines ──────────────────────────────────────────────────────────────────────────────── */
 
+const struct archive_timeline *archive_catalog_find(const struct archive_catalog *self,
+                                                    int64_t number)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (self->timelines[i].number == number)
+            return &self->timelines[i];
+    return NULL;
+}
+
 const struct archive_timeline *archive_catalog_timeline_at(const struct archive_catalog *self,
                                                            uint64_t time_ms)
 {
-    for (size_t i = self->count; i-- > 0;)
-        if (self->timelines[i].span_count && self->timelines[i].first_ms <= time_ms)
-            return &self->timelines[i];
+    for (size_t i = self->count; i-- > 0;) {
+        const struct archive_timeline *timeline = &self->timelines[i];
+        bool was_undone = timeline->undone_ms && timeline->undone_ms <= time_ms;
+        if (timeline->span_count && timeline->first_ms <= time_ms && !was_undone)
+            return timeline;
+    }
     return NULL;
 }
 
@@ -372,7 +384,7 @@ const struct archive_timeline *archive_catalog_rival(const struct archive_catalo
                                                      const struct archive_timeline *timeline)
 {
     for (const struct archive_timeline *other = self->timelines; other < timeline; other++)
-        if (other->last_ms > timeline->first_ms)
+        if (other->last_ms > timeline->first_ms && !timeline->undone_ms)
             return other;
     return NULL;
 }

@@ -33,6 +33,7 @@ struct archive_timeline {
     struct archive_span *spans; /* ascending; none if there are no objects */
     size_t span_count, span_cap;
     uint64_t first_ms, last_ms; /* the earliest and the latest time of its objects */
+    uint64_t undone_ms;         /* when an earlier one took over (archive/undone.h); 0: never */
 };
 
 struct archive_catalog {
@@ -69,7 +70,10 @@ struct archive_path archive_timeline_path(const struct archive_timeline *self, i
 /* Whether some name is dated before that of an earlier revision. */
 bool archive_timeline_has_fall(const struct archive_timeline *self);
 
-/* The last timeline that had begun by that time; NULL. */
+/* NULL if there is none with that number. */
+const struct archive_timeline *archive_catalog_find(const struct archive_catalog *self,
+                                                    int64_t number);
+/* The last timeline that had begun by that time, and was not undone yet; NULL. */
 const struct archive_timeline *archive_catalog_timeline_at(const struct archive_catalog *self,
                                                            uint64_t time_ms);
 /* An earlier timeline that was still written after this one had begun; NULL. Then two clusters

@@ -14,11 +14,13 @@ archive_src = files(
   'moment.c',
   'name.c',
   'object.c',
+  'past.c',
   'prune.c',
   'read.c',
   'replay.c',
   'root.c',
   'times.c',
+  'undone.c',
   'writer.c',
 )
 archive_lib = static_library('archive', archive_src, dependencies: archive_deps + [archive_inc])

@@ -20,13 +20,29 @@ static void row_add(struct archive_root *self, struct archive_root_row row)
     self->rows[self->count++] = row;
 }
 
+const struct archive_root_row *archive_root_row_of(const struct archive_root *self,
+                                                   uint32_t timeline)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (self->rows[i].timeline == timeline)
+            return &self->rows[i];
+    return NULL;
+}
+
+uint64_t archive_root_kept_from_ms(const struct archive_root *self, uint32_t timeline,
+                                   uint64_t now_ms)
+{
+    const struct archive_root_row *row = archive_root_row_of(self, timeline);
+    if (!row && self->count)
+        row = &self->rows[self->count - 1];
+    return row && row->keep_ms < now_ms ? now_ms - row->keep_ms : 0;
+}
+
 const struct archive_root_row *archive_root_find(const struct archive_root *self, uint32_t timeline,
                                                  uint64_t cluster_id)
 {
-    for (size_t i = 0; i < self->count; i++)
-        if (self->rows[i].timeline == timeline && self->rows[i].cluster_id == cluster_id)
-            return &self->rows[i];
-    return NULL;
+    const struct archive_root_row *row = archive_root_row_of(self, timeline);
+    return row && row->cluster_id == cluster_id ? row : NULL;
 }
 
 uint64_t archive_root_history(const struct archive_root *self, uint32_t timeline,

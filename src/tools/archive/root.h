@@ -47,6 +47,12 @@ MUST err archive_root_open(struct archive_root *self, struct archive *archive);
 /* Writes the next version. Fails also: ERR_EXISTS. */
 MUST err archive_root_store(struct archive_root *self, struct archive *archive);
 
+/* NULL if the timeline is not recorded. */
+const struct archive_root_row *archive_root_row_of(const struct archive_root *self,
+                                                   uint32_t timeline);
+/* Where the timeline's retention begins. Without a row, the newest row counts; 0 without any. */
+uint64_t archive_root_kept_from_ms(const struct archive_root *self, uint32_t timeline,
+                                   uint64_t now_ms);
 /* NULL unless the timeline is recorded as that cluster's. */
 const struct archive_root_row *archive_root_find(const struct archive_root *self, uint32_t timeline,
                                                  uint64_t cluster_id);

@@ -66,35 +66,3 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
              LOG_STR("error", objects_failure(state)), LOG_PROBLEM("archive-id"));
     return OK;
 }
-
-static const char *name_of(const struct follow_promise *promise, char name[TEXT_BYTES])
-{
-    const uint64_t numbers[] = {promise->root.id, promise->root.version, promise->timeline,
-                                promise->keep_ms};
-    uint32_t sum = crc32c(crc32c(0, bytes_str(promise->place)), bytes_of(numbers, sizeof(numbers)));
-    (void)snprintf(name, TEXT_BYTES, "oldest-%08" PRIx32, sum);
-    return name;
-}
-
-void follow_known_remember(const char *state_dir, const struct follow_promise *promise,
-                           uint64_t oldest_ms)
-{
-    char name[TEXT_BYTES], text[TEXT_BYTES];
-    if (!*state_dir)
-        return;
-    AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
-    if (err_ok(objects_open(state)))
-        (void)err_ok(objects_put(state, name_of(promise, name), text_of(oldest_ms, text)));
-}
-
-uint64_t follow_known_recall(const char *state_dir, const struct follow_promise *promise)
-{
-    char name[TEXT_BYTES];
-    if (!*state_dir)
-        return 0;
-    AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
-    AUTO(buf_done) struct buf known = {.limit = TEXT_BYTES};
-    if (objects_open(state).code || objects_get_all(state, name_of(promise, name), &known).code)
-        return 0;
-    return number_of(buf_bytes(&known));
-}

@@ -59,12 +59,12 @@ struct follow_metrics follow_metrics = {
     .past_drill_failed = {.name = "coracle_archive_past_drill_failed",
                           .help = "Whether the last drill could not restore its older moment.",
                           .kind = METRIC_GAUGE},
-    .oldest_time = {.name = "coracle_archive_oldest_restore_point_timestamp_seconds",
-                    .help =
-                        "When the current timeline's oldest base was taken; 0 if there is none.",
-                    .kind = METRIC_GAUGE},
+    .oldest_time =
+        {.name = "coracle_archive_oldest_restore_point_timestamp_seconds",
+         .help = "When the oldest base of the retained timelines was taken; 0 if there is none.",
+         .kind = METRIC_GAUGE},
     .lost = {.name = "coracle_archive_lost_seconds",
-             .help = "How much of the oldest past was deleted although the retention covers it.",
+             .help = "How much of the past was deleted although the retention covers it.",
              .kind = METRIC_GAUGE},
     .merge_failed = {.name = "coracle_archive_merge_failed",
                      .help = "Whether the last attempt to merge old changes failed.",

@@ -5,10 +5,10 @@
  * the earlier ones of its cluster, but none by less than its recorded retention. So a second
  * cluster cannot shorten the first one's backups, even if both have one ID. */
 #include "archive/claim.h"
+#include "archive/past.h"
 #include "archive/prune.h"
 #include "archive/root.h"
 #include "archiver/follow.h"
-#include "archiver/follow_known.h"
 #include "archiver/follow_metrics.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -31,9 +31,7 @@ struct pruner {
     struct archive_root_row last_row;
     uint64_t longest_keep_ms; /* that this process has seen recorded for that row's timeline */
     struct map keeper_ids;    /* timeline -> that of archive_prune, in place of a pointer */
-    /* The oldest moment of the timeline that this host has seen restorable, and that the
-     * retention still covers; 0: none. */
-    uint64_t promised_ms;
+    struct archive_past past;
     bool has_seen_base; /* in the last run */
 };
 
@@ -129,30 +127,20 @@ static void prune_timeline(struct pruner *self, uint32_t timeline, uint64_t cuto
         (void)map_put(&self->keeper_ids, timeline, (void *)(uintptr_t)keeper_id);
 }
 
-/* Pruning leaves a base from before the retention, so no archiver's pruning counts as a loss. */
 static err publish_reach(struct pruner *self)
 {
-    AUTO(archive_names_done) struct archive_names bases = {0};
-    TRY(archive_list(&self->archive, self->mark.timeline, ARCHIVE_BASE, &bases));
-    TRY(archive_confirm(&self->archive));
-    uint64_t now_ms = archive_now_ms(), oldest_ms = now_ms, keep_ms = own_row(self)->keep_ms;
-    for (size_t i = 0; i < bases.count; i++)
-        oldest_ms = MIN(oldest_ms, bases.items[i].time_ms);
-    const char *state_dir = self->follow->settings.state_dir;
-    const struct follow_promise promise = {self->follow->settings.place, self->root.identity,
-                                           self->mark.timeline, keep_ms};
-    if (!self->promised_ms)
-        self->promised_ms = follow_known_recall(state_dir, &promise);
-    if (oldest_ms < (self->promised_ms ? self->promised_ms : now_ms))
-        self->promised_ms = oldest_ms;
-    if (self->promised_ms && keep_ms < now_ms)
-        self->promised_ms = MAX(self->promised_ms, now_ms - keep_ms);
-    if (self->promised_ms && !follow_known_recall(state_dir, &promise))
-        follow_known_remember(state_dir, &promise, MAX(self->promised_ms, oldest_ms));
-    uint64_t lost_ms =
-        self->promised_ms && oldest_ms > self->promised_ms ? oldest_ms - self->promised_ms : 0;
-    self->has_seen_base = bases.count > 0;
-    metric_set(&follow_metrics.oldest_time, bases.count ? (int64_t)(oldest_ms / MS_PER_S) : 0);
+    uint64_t oldest_ms = UINT64_MAX, lost_ms = 0;
+    TRY(archive_past_load(&self->past, &self->archive, &self->root, self->mark.timeline));
+    (void)follow_complain_of_archive(&self->complaints,
+                                     archive_past_record(&self->past, &self->archive),
+                                     "cannot write to the archive", &self->archive);
+    for (size_t i = 0; i < self->past.count; i++) {
+        oldest_ms = MIN(oldest_ms, self->past.periods[i].oldest_ms);
+        lost_ms += self->past.periods[i].lost_ms;
+    }
+    self->has_seen_base = self->past.count && self->past.periods[0].timeline == self->mark.timeline;
+    oldest_ms = oldest_ms == UINT64_MAX ? 0 : MIN(oldest_ms, archive_now_ms());
+    metric_set(&follow_metrics.oldest_time, (int64_t)(oldest_ms / MS_PER_S));
     metric_set(&follow_metrics.lost, (int64_t)(lost_ms / MS_PER_S));
     return OK;
 }
@@ -163,6 +151,8 @@ static err prune(struct pruner *self)
     const struct archive_root_row *rows = self->root.rows, *end = rows + self->root.count;
     uint64_t keep_ms = MAX(own_row(self)->keep_ms, settings->keep_ms), deleted = 0;
     AUTO(archive_names_done) struct archive_names bases = {0};
+    /* An archiver that lacks the right to delete breaks no promise either. */
+    (void)err_ok(archive_past_withdraw(&self->archive, own_row(self)));
     for (const struct archive_root_row *row = rows; row < end; row++)
         if (is_own(self, row))
             TRY(archive_list(&self->archive, row->timeline, ARCHIVE_BASE, &bases));
@@ -214,8 +204,6 @@ void *follow_pruner_main(void *follow)
         self.mark = follow_queued(self.follow);
         is_wanted |=
             self.mark.timeline != before.timeline || self.mark.history_id != before.history_id;
-        if (self.mark.timeline != before.timeline)
-            self.promised_ms = 0;
         /* Another archiver may have taken the first base. */
         bool is_based = follow_is_based(self.follow);
         is_wanted |= is_based && !was_based && !self.has_seen_base;
@@ -225,6 +213,7 @@ void *follow_pruner_main(void *follow)
         err e = complain(&self, run_once(&self));
         next_ms = clock_mono_ms() + (e.code ? RETRY_MS : PERIOD_MS);
     }
+    archive_past_done(&self.past);
     map_done(&self.keeper_ids);
     archive_root_done(&self.root);
     archive_done(&self.archive);

@@ -4,6 +4,9 @@
  * A cluster can continue a position only if it has the same ID, no other history's ID, and neither
  * a lower revision nor a lower raft index. The watch then compares the events of that revision.
  *
+ * A timeline has ended if it has stood still since a later one began. If its cluster returns,
+ * because a restore is undone, it gets a new one. So one cluster's timelines never overlap in time.
+ *
  * Thread: the watcher's. */
 #pragma once
 
@@ -16,6 +19,7 @@ struct follow_resume {
     struct follow_mark mark; /* of all that was queued; timeline 0: there is no position */
     uint32_t left_timeline;  /* the cluster does not continue this one, nor any before it */
     bool has_gap;            /* the cluster no longer has the revisions after the position */
+    bool has_ended;          /* the mark's timeline */
     /* The timeline that was found may be that of a second cluster with the same ID. */
     bool is_contested;
 };

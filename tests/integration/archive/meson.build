@@ -32,6 +32,7 @@ process_tests += [
   ['archive-clocks', 'ordinary', [files('clocks_test.py'), archive_programs], {'fronts': 0}],
   ['archive-clocks-random', 'release', [files('clocks_test.py'), archive_programs, '40'], {'build': 'plain'}],
   ['archive-past', 'ordinary', [files('past_test.py'), archive_programs, disk_fault], {'fronts': 0}],
+  ['archive-recoveries', 'ordinary', [files('recoveries_test.py'), archive_programs, disk_fault], {'fronts': 0}],
   ['archive-versioned', 'release', [files('versioned_test.py'), archive_programs], {'build': 'plain', 'timeout': 900}],
   ['archive-takeover', 'release', [files('takeover_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-copies', 'ordinary', [files('copies_test.py'), archive_programs], {'fronts': 0}],

@@ -1,0 +1,16 @@
+/* Finds timelines that were undone without a successor.
+ *
+ * If a restore is undone with the old data directories, the archiver begins a new timeline. Up to
+ * 0.6.1 it went back to the old one, which then looks like a second cluster's. It is not, if the
+ * old timeline stood still for the whole life of the later one, and that one has ended: either an
+ * archiver has recorded that one cluster turned into the other, or two daily bases have not come.
+ *
+ * Thread: the archive's. */
+#pragma once
+
+#include "archive/catalog.h"
+#include "archive/root.h"
+
+/* Sets `undone_ms` in a catalog that was loaded for the horizon. It may load all names for that. */
+MUST err archive_undone_find(struct archive_catalog *catalog, struct archive *archive,
+                             const struct archive_root *root, struct archive_horizon horizon);

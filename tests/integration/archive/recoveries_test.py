@@ -1,0 +1,211 @@
+"""The archive after restores, after their undoing, and after a member's return from etcd.
+
+    recoveries_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [CASE...]
+"""
+import contextlib
+import os
+import re
+import shutil
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import grpc
+
+from harness.archives import DAY_NS, Archive, moment_between
+from harness.client import Client, channel_to
+from harness.cluster import Cluster
+from harness.faults import Orders
+from harness.origins import wait_one_history
+from harness.snapshots import Tools
+from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
+
+ETCD, CTL, UTL, BACKUP, LIBRARY, *CASES = sys.argv[1:]
+TOOLS = Tools(ETCD, CTL, UTL)
+
+
+class Site:
+    """One member and its archiver. `moments` has the revision at each time that must stay restorable."""
+
+    def __init__(self, cluster):
+        self.cluster, self.member, self.archive = cluster, cluster.members[0], Archive(BACKUP)
+        self.clock = Orders(os.path.join(self.archive.scratch, "orders"), LIBRARY, "/target")
+        self.archive.environment |= self.clock.environment
+        self.moments, self.restores, self.revision = {}, 0, 0
+        self.backup = TOOLS.save(self.member, self.member.dir + ".db")
+        self.follower = self.follow()
+        self.write(1)
+
+    def follow(self, endpoint=None):
+        return self.archive.follow(endpoint or self.member.client, "--drill-interval=0", "--check-interval=200ms")
+
+    def write(self, timeline):
+        wait_one_history([self.member])
+        self.follower.wait_for_log("a timeline", '"timeline":%d' % timeline)
+        wait_for(lambda: self.archive.files("bases", timeline), self.follower.log_text)
+        with Client(self.member) as client:
+            self.revision = client.put(b"k").header.revision
+        wait_for(lambda: self.follower.metric("revision") == self.revision, self.follower.log_text)
+        self.moments[moment_between(self.clock.get("clock_ns"))] = self.revision
+
+    def restore(self, snapshot=None):
+        """With a bump. Returns the directory that was set aside."""
+        self.member.stop()
+        self.restores += 1
+        aside = shutil.move(self.member.dir, "%s.%d" % (self.member.dir, self.restores))
+        TOOLS.restore(snapshot or self.backup, self.member.dir, self.member.name, self.cluster.initial_cluster(),
+                      self.member.peer_url, "--bump-revision=%d" % (1000 * self.restores), "--mark-compacted")
+        self.cluster.start()
+        return aside
+
+    def put_back(self, aside):
+        self.member.stop()
+        shutil.rmtree(self.member.dir)
+        os.rename(aside, self.member.dir)
+        self.cluster.start()
+
+    def drill(self):
+        return self.archive.run("drill", "--endpoints", self.member.client, "--command-timeout=60s").stderr
+
+    def check(self, *replaced):
+        said = self.archive.snapshot()
+        assert "revision %d:" % self.revision in said, said
+        assert re.findall(r"use --timeline=(\d+)", said) == list(map(str, replaced)), said
+        for moment, revision in self.moments.items():
+            assert "revision %d:" % revision in self.archive.snapshot("--time", moment)
+        self.archive.run("verify")
+        assert "older moment does not" not in self.drill()
+
+
+@contextlib.contextmanager
+def open_site():
+    with Cluster(ETCD) as cluster:
+        site = Site(cluster)
+        yield site
+        site.follower.stop()
+
+
+def undo_with_the_old_directories():
+    """A second archiver never reaches the restored cluster, and must not go on with the first timeline."""
+    with open_site() as site:
+        link = Relay(site.member)
+        absent = site.follow(link.address)
+        absent.wait_healthy()
+        link.refusals = {"": grpc.StatusCode.UNAVAILABLE}
+        aside = site.restore()
+        site.write(2)
+        absent.wait_for_log("has begun a later timeline")
+        site.put_back(aside)
+        site.write(3)
+        link.refusals = {}
+        absent.wait_for_log("resuming a timeline", '"timeline":3')
+        absent.stop()
+        site.check(2, 1)
+
+
+def undo_with_a_salvage():
+    with open_site() as site:
+        aside = site.restore()
+        site.write(2)
+        TOOLS(UTL, "snapshot", "salvage", aside + ".db", "--data-dir", aside)
+        site.restore(aside + ".db")
+        site.write(3)
+        site.check(2, 1)
+        assert "use --timeline" not in site.archive.snapshot("--timeline=3")
+        site.follower.stop()
+        site.clock.set(clock_ns=8 * DAY_NS)
+        assert "use --timeline" not in site.archive.snapshot()
+
+
+def an_archiver_has_gone_back():
+    """As those up to 0.6.1 did. This one does so because it cannot see the second timeline."""
+    with open_site() as site:
+        aside = site.restore()
+        site.write(2)
+        site.follower.stop()
+        site.put_back(aside)
+        hidden = shutil.move(site.archive.place + "/timelines/0002", site.archive.scratch)
+        site.follower = site.follow()
+        site.write(1)
+        site.follower.stop()
+        shutil.move(hidden, site.archive.place + "/timelines")
+        site.check(2)
+
+        shutil.rmtree(site.archive.place + "/root")  # now only its silence shows that the second timeline has ended
+        assert "may both cover" in site.archive.refusal()
+        site.clock.set(clock_ns=3 * DAY_NS)
+        site.follower = site.follow()
+        site.write(1)
+        site.check(2)
+
+
+def the_past_outlives_a_restore():
+    def reach():
+        """As a new archiver on another host sees it."""
+        site.follower.stop()
+        site.follower = site.follow()
+        wait_for(lambda: site.follower.metric("prunings_total"), site.follower.log_text)
+        return (site.follower.metric("oldest_restore_point_timestamp_seconds"),
+                round(site.follower.metric("lost_seconds") / 86400))
+
+    with open_site() as site:
+        for day in 1, 2:
+            site.follower.set_clock(site.clock, day * DAY_NS)
+        before = reach()
+        site.restore()
+        site.write(2)
+        assert reach() == before and before[1] == 0
+        wait_for(lambda: "of timeline 1" in site.drill(), "a drill takes the first timeline")
+        site.check(1)
+        first, *later = site.archive.files("bases")
+        for paths, lost_days in ([first], 1), (later, 2):
+            for path in paths:
+                os.remove(path)
+            assert reach()[1] == lost_days
+            assert "timeline 1 has lost the bases" in site.archive.run("verify", status=1).stderr
+            assert "[archive-past]" in site.drill()
+        shutil.rmtree(Path(first).parents[1])
+        assert "timeline 1 was removed" in site.archive.run("verify").stderr and reach()[1] == 0
+
+
+class Relay(grpc.GenericRpcHandler):
+    """Passes calls on to a member, except those whose names end with a key of `refusals`."""
+
+    def __init__(self, member):
+        self.member, self.refusals, self.passed = member, {}, set()
+        self.server = grpc.server(ThreadPoolExecutor(8), [self])
+        self.address = "127.0.0.1:%d" % self.server.add_insecure_port("127.0.0.1:0")
+        self.server.start()
+
+    def service(self, handler_call_details):
+        method = handler_call_details.method
+
+        def call(requests, context):
+            for ending, code in self.refusals.items():
+                if method.endswith(ending):
+                    context.abort(code, "refused")
+            self.passed.add(method.rpartition("/")[2])
+            with channel_to(self.member.client) as channel, contextlib.suppress(grpc.RpcError):
+                answers = channel.stream_stream(method)(requests)
+                context.add_callback(answers.cancel)
+                yield from answers
+        return grpc.stream_stream_rpc_method_handler(call)
+
+
+def etcd_turns_into_coracle():
+    """During one link. An archiver that kept taking it for etcd missed a new history, and took no more bases."""
+    with open_site() as site:
+        site.follower.stop()
+        link = Relay(site.member)
+        link.refusals = {"/History": grpc.StatusCode.UNIMPLEMENTED}
+        site.follower = site.follow(link.address)
+        site.follower.wait_healthy()
+        link.refusals = {}
+        wait_for(lambda: "History" in link.passed, "the archiver asks for the history's ID")
+        site.follower.set_clock(site.clock, DAY_NS)
+
+
+if __name__ == "__main__":
+    leave(run_cases([undo_with_the_old_directories, undo_with_a_salvage, an_archiver_has_gone_back,
+                     the_past_outlives_a_restore, etcd_turns_into_coracle], only=CASES))
