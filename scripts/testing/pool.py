@@ -19,8 +19,9 @@ from pathlib import Path
 
 from tiers import Test
 
+PROCESSORS = len(os.sched_getaffinity(0))
 # Process tests mostly wait for timers, so more of them run than there are processors.
-TESTS_AT_ONCE = len(os.sched_getaffinity(0)) + 2
+TESTS_AT_ONCE = PROCESSORS + 2
 TIMEOUT_FACTOR = 4
 CLEANUP_S = 30  # for an interrupted test to stop its members, and to remove its mounts and namespaces
 POLL_S = 0.02
@@ -43,10 +44,6 @@ class Job:
     def log(self) -> Path:
         return self.build / "test-logs" / (re.sub(r"[ /]", "-", self.test.name) + ".log")
 
-    def mark(self) -> Path:
-        """Exists if the test passed in its last run."""
-        return self.log().with_suffix(".passed")
-
 
 @dataclasses.dataclass(frozen=True)
 class Result:
@@ -54,6 +51,7 @@ class Result:
     verdict: Verdict
     wall_s: float = 0
     cpu_s: float = 0  # of the test, and of all processes that it has waited for
+    other_commit: str = ""  # at which a recorded test has passed, if not at this one
 
 
 class Running:
@@ -90,13 +88,11 @@ class Running:
         verdict = {0: Verdict.OK, SKIP_STATUS: Verdict.SKIP}.get(self.process.returncode, Verdict.FAIL)
         if self.kill_at != math.inf:
             verdict = Verdict.TIMEOUT
-        if verdict is Verdict.OK:
-            self.job.mark().touch()
         return Result(self.job, verdict, now - self.began, usage.ru_utime + usage.ru_stime)
 
 
-def may_start(job: Job, running: list[Running]) -> bool:
-    return not running or (len(running) < TESTS_AT_ONCE and job.test.is_parallel and running[0].job.test.is_parallel)
+def may_start(job: Job, running: list[Running], at_once: int) -> bool:
+    return not running or (len(running) < at_once and job.test.is_parallel and running[0].job.test.is_parallel)
 
 
 def reap(running: list[Running]) -> list[Result]:
@@ -110,17 +106,13 @@ def reap(running: list[Running]) -> list[Result]:
     return results
 
 
-def run_jobs(jobs: list[Job], resume: bool = False) -> Generator[Result, None, None]:
+def run_jobs(jobs: list[Job], at_once: int = TESTS_AT_ONCE) -> Generator[Result, None, None]:
     """Starts the jobs in their order, and yields one result for each. No test outlives this call."""
-    if not resume:
-        for job in jobs:
-            job.mark().unlink(missing_ok=True)
-    yield from (Result(job, Verdict.OK) for job in jobs if job.mark().exists())
-    waiting = collections.deque(job for job in jobs if not job.mark().exists())
+    waiting = collections.deque(jobs)
     running: list[Running] = []
     try:
         while waiting or running:
-            while waiting and may_start(waiting[0], running):
+            while waiting and may_start(waiting[0], running, at_once):
                 running.append(Running(waiting.popleft()))
             yield from reap(running)
     finally:

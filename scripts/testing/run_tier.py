@@ -15,7 +15,8 @@ import sys
 from collections.abc import Set
 from pathlib import Path
 
-from pool import Job, run_jobs
+from pool import PROCESSORS, TESTS_AT_ONCE, Job, run_jobs
+from record import present_commit, print_status, run_recorded
 from tally import Tally
 from tiers import ESSENTIAL_TIERS, FULL_TIERS, ROOT, TIERS, Test, tests_of
 
@@ -124,6 +125,7 @@ def prepare(options: argparse.Namespace, tally: Tally) -> list[Job]:
 
 
 def run_all(options: argparse.Namespace, tally: Tally) -> None:
+    commit = present_commit()
     jobs = prepare(options, tally)
     if options.soak:
         for job in jobs:
@@ -132,11 +134,24 @@ def run_all(options: argparse.Namespace, tally: Tally) -> None:
         shutil.rmtree(folder_of("coverage") / "profiles", ignore_errors=True)
     tally.stage(f"{len(jobs)} tests")
     jobs.sort(key=lambda job: (not job.test.is_parallel, -job.test.timeout_s))  # so that no processor idles at the end
-    with contextlib.closing(run_jobs(jobs, options.resume)) as results:
+    at_once = PROCESSORS if options.run == "release" else TESTS_AT_ONCE  # its long rows starve each other
+    # A soak has other arguments, so it says nothing about its row.
+    results = run_jobs(jobs) if options.soak else run_recorded(jobs, commit, options.resume, at_once)
+    with contextlib.closing(results):
         for count, result in enumerate(results, 1):
             tally.add(result, f"{count}/{len(jobs)}")
     if options.run == "coverage" and jobs:
         tally.step("lines that ran", [sys.executable, "-B", "scripts/testing/coverage.py", str(folder_of("coverage"))])
+
+
+def show_status(options: argparse.Namespace) -> int:
+    """Builds nothing, so it may run beside the tests."""
+    first = folder_of("plain" if options.fast else "asan")
+    if not (first / "build.ninja").exists():
+        sys.exit("scripts/test.sh: no test has run in this checkout")
+    jobs = [Job(test, kind, folder_of(kind))
+            for test in chosen_tests(tests_of(first), options) for kind in sorted(builds_of(test, options))]
+    return 0 if print_status(jobs, present_commit()) and jobs else 1
 
 
 def part(text: str) -> tuple[int, int]:
@@ -158,6 +173,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--part", type=part, default=(1, 1), metavar="K/N",
                         help="only the Kth of N parts, which together hold each test once")
     parser.add_argument("--resume", action="store_true", help="do not repeat the tests that passed in their last run")
+    parser.add_argument("--status", action="store_true", help="only show each test's last result, and what remains")
     parser.add_argument("--strict", action="store_true", help="fail on a skip that tests/expected-skips.txt lacks")
     parser.add_argument("--fast", action="store_true", help="without sanitizers")
     parser.add_argument("--no-install", action="store_true", help="take the machine as it is")
@@ -184,6 +200,8 @@ def read_options() -> argparse.Namespace:
 def main() -> int:
     os.chdir(ROOT)
     options = read_options()
+    if options.status:
+        return show_status(options)
     os.environ.update(SANITIZER_OPTIONS, PYTHONPATH=str(ROOT / "tests"))
     # A background job of a shell ignores SIGINT, and the tests would inherit that.
     for number in signal.SIGINT, signal.SIGTERM:

@@ -30,6 +30,7 @@ class Tally:
     passed: int = 0
     failed: list[str] = dataclasses.field(default_factory=list)
     skipped: list[str] = dataclasses.field(default_factory=list)
+    older: list[str] = dataclasses.field(default_factory=list)  # the passes from other commits
     last_words: list[str] = dataclasses.field(default_factory=list)  # pipelines cut long logs
     cpu_s: float = 0
     began: float = dataclasses.field(default_factory=time.monotonic)
@@ -62,6 +63,8 @@ class Tally:
         lines = job.log().read_text(errors="replace").splitlines()
         if result.verdict is Verdict.OK:
             self.passed += 1
+            if result.other_commit:
+                self.older.append(f"{title} ({result.other_commit})")
             for part in filter(None, map(SKIPPED_PART.fullmatch, lines)):
                 self.skip(f"{job.test.name}: {part[1]}")
         elif result.verdict is Verdict.SKIP:
@@ -75,9 +78,12 @@ class Tally:
 
     def report(self) -> None:
         print("\n".join(self.last_words))
+        print_list("passed at another commit, and not repeated", self.older)
         print_list("skipped", self.skipped)
         tools = {tool.strip() for line in self.skipped + self.failed for tool in MISSING_TOOL.findall(line)}
         print_list("to skip less, install (docs/internals/testing.md#skips)", sorted(tools))
         print_list("failed", self.failed)
         print(f"\ntook {time.monotonic() - self.began:.0f} s; the tests used {self.cpu_s:.0f} s of CPU")
+        if self.older:
+            print(f"{len(self.older)} of the passes are from other commits")
         print(f"{self.passed} passed, {len(self.failed)} failed, {len(self.skipped)} skipped")

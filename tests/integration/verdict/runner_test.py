@@ -15,6 +15,7 @@ from harness.verdict import run_cases
 
 sys.path.append(str(Path(__file__).resolve().parents[3] / "scripts/testing"))
 from pool import Job, Verdict, run_jobs
+from record import path_of, print_status, run_recorded
 from run_tier import chosen_tests, foreign_command
 from tally import Tally
 from tiers import Test
@@ -28,10 +29,10 @@ def job(folder, name, code="", kind="plain", timeout_s=60, is_parallel=True):
     return Job(test, kind, folder / kind)
 
 
-def report_of(jobs, is_strict=False, resume=False):
+def report_of(jobs, is_strict=False, resume=False, commit="first"):
     tally = Tally(is_strict)
     with contextlib.redirect_stdout(io.StringIO()) as output:
-        for result in run_jobs(jobs, resume):
+        for result in run_recorded(jobs, commit, resume):
             tally.add(result, "")
         tally.report()
     return output.getvalue()
@@ -76,11 +77,26 @@ def an_interrupted_run_goes_on(folder):
             for name, code in [("passes", "print('SKIPPED PART: no IPv6')"), ("fails", "exit(1)"), ("last", "")]]
     calls = folder / "plain/calls"
     whole = report_of(jobs).splitlines()[-1]
-    with contextlib.closing(run_jobs(jobs)) as results:
+    with contextlib.closing(run_recorded(jobs, "first")) as results:
         assert [next(results).verdict, next(results).verdict] == [Verdict.OK, Verdict.FAIL]
     calls.unlink()
     assert report_of(jobs, resume=True).splitlines()[-1] == whole == "2 passed, 1 failed, 1 skipped"
     assert calls.read_text() == "fails last "
+
+
+def passes_of_other_commits_are_named(folder):
+    def status():
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            assert not print_status(jobs, "second")
+        return output.getvalue()
+
+    jobs = [job(folder, "early"), job(folder, "torn"), job(folder, "bad", "exit(1)"), job(folder, "late")]
+    report_of(jobs[:3])
+    path_of(jobs[1]).write_text("")
+    assert re.search(r"older +plain: early +ok +first .*remains plain: bad +FAIL +first .*late +never ran", status(), re.S)
+    report = report_of(jobs, resume=True, commit="second")
+    assert "early (first)" in report and "1 of the passes are from other commits\n3 passed, 1 failed" in report, report
+    assert status().endswith("\n2 passed at second, 1 at other commits, 1 remain\n"), status()
 
 
 def the_parts_hold_each_test_once(_folder):
@@ -118,4 +134,5 @@ def a_row_needs_only_the_programs_that_it_names(_folder):
 with tempfile.TemporaryDirectory() as work:
     run_cases([every_end_is_counted, an_unlisted_skip_fails_only_a_strict_run, the_cpu_time_of_children_counts,
                an_interrupted_run_goes_on, a_failure_names_the_seed_of_its_threads, the_parts_hold_each_test_once,
-               a_patch_takes_the_marked_rows_and_its_topics, a_row_needs_only_the_programs_that_it_names], Path(work))
+               a_patch_takes_the_marked_rows_and_its_topics, a_row_needs_only_the_programs_that_it_names,
+               passes_of_other_commits_are_named], Path(work))
