@@ -1,5 +1,5 @@
 #!/bin/sh
-# Searches for new faults with libFuzzer, new simulator seeds and careless clients (docs/internals/testing.md).
+# Searches for new faults with libFuzzer, and with new seeds for the simulator and for members (docs/internals/testing.md).
 #
 #   scripts/search.sh --minutes N   installs what is missing, builds, and then searches for so long
 #   scripts/search.sh --coverage    counts the lines that fuzzing reaches in the parsers before a login

@@ -3,7 +3,7 @@
 #
 #   scripts/test.sh            the essential tests of every topic, under sanitizers
 #   scripts/test.sh --full     all tests of CI: must pass before a change goes in
-#   scripts/test.sh --release  all other tests: must pass before a minor release
+#   scripts/test.sh --release  the long tests: must pass before a minor release
 #   scripts/test.sh --patch    those of them that a patch release needs; each --topic adds its own
 #   scripts/test.sh --help     lists the other options
 #

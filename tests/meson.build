@@ -12,7 +12,8 @@ subdir('fuzz')
 #
 #   ['TOPIC-WHAT[-VARIANT]', TIER, [files('WHAT_test.py'), ARGUMENT...], {OPTION: VALUE, ...}]
 #
-# TIER is 'quick', 'essential', 'ordinary' or 'release' (docs/internals/testing.md). The options may be left out:
+# TIER is 'quick', 'essential', 'ordinary', 'release' or 'search' (docs/internals/testing.md). The search appends
+# --seed N to a row's arguments. The options may be left out:
 #
 #   fronts   the members' client threads, if the test depends on them; otherwise a seed picks (harness/client_threads.py)
 #   build    'plain' for a test that cannot run under the address sanitizer, 'threads' for the thread sanitizer
@@ -44,7 +45,7 @@ foreach kind : ['integration', 'interop']
     test(row[0], debian_python, args: row[2],
       suite: [kind, tier] + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []),
       env: harness_path + fronts + options.get('env', {}),
-      timeout: options.get('timeout', tier == 'release' ? 450 : 240),
+      timeout: options.get('timeout', tier in ['release', 'search'] ? 450 : 240),
       is_parallel: not alone, priority: alone ? -1 : 0,
       depends: process_test_needs + options.get('depends', []))
   endforeach

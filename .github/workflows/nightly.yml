@@ -27,14 +27,28 @@ jobs:
     with:
       name: release-${{ matrix.part }}
       rust: true
-      command: scripts/test.sh --release --strict --part ${{ matrix.part }}/${{ strategy.job-total }}
+      command: CORACLE_TEST_SEED=${{ github.run_number }} scripts/test.sh --release --strict --part ${{ matrix.part }}/${{ strategy.job-total }}
 
   search:
     uses: ./.github/workflows/job.yml
     with:
       name: search
       keep: .search
-      command: scripts/search.sh --minutes 180
+      command: CORACLE_TEST_SEED=${{ github.run_number }} scripts/search.sh --minutes 180
+
+  search-long:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: search-long
+      keep: .search
+      command: CORACLE_TEST_SEED=${{ github.run_number }} scripts/search.sh --minutes 180 --only long
+
+  # CI's tests, with other numbers of client threads.
+  threads:
+    uses: ./.github/workflows/job.yml
+    with:
+      name: threads
+      command: CORACLE_TEST_SEED=${{ github.run_number }} scripts/test.sh --full --strict
 
   # Fails if a library in the last static release has an update.
   library-updates:

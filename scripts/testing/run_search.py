@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import parser_coverage
-from run_tier import BUILD_SCRIPT, SANITIZER_OPTIONS, folder_of
+from run_tier import BUILD_SCRIPT, SANITIZER_OPTIONS, folder_of, foreign_needs_command
 from search import Search
 from search_targets import SHARES, Target, targets_among
 from tiers import ROOT, tests_of
@@ -37,6 +37,8 @@ def prepare(options: argparse.Namespace) -> list[Target]:
     for kind in sorted({target.kind for target in chosen}):
         build(kind, sorted({file for it in chosen if it.kind == kind for file in it.test.targets}), options)
         ready += [it for it in choose(targets_among(tests_of(folder_of(kind))), patterns) if it.kind == kind]
+    if (long := [it.test for it in ready if it.group == "long"]) and not options.no_build:
+        subprocess.run(foreign_needs_command(long), check=True)
     return ready
 
 

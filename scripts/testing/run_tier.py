@@ -85,13 +85,17 @@ def is_whole_release(options: argparse.Namespace) -> bool:
     return options.run == "release" and not options.topic
 
 
+def foreign_needs_command(tests: list[Test]) -> list[str]:
+    commands = [shlex.join([*test.command, *test.environment.values()]) for test in tests if test.starts_members()]
+    return [sys.executable, "-B", "-m", "harness.foreign_needs", *commands]
+
+
 def foreign_command(tests: list[Test], options: argparse.Namespace) -> list[str]:
     """Builds others' programs. All of them would take longer than a few rows of the release tier do."""
     group = RUNS[options.run].foreign
     if group != "all" or is_whole_release(options):
         return [sys.executable, "-B", "-m", "harness.foreign", group]
-    commands = [shlex.join([*test.command, *test.environment.values()]) for test in tests if test.starts_members()]
-    return [sys.executable, "-B", "-m", "harness.foreign_needs", *commands]
+    return foreign_needs_command(tests)
 
 
 def prepare(options: argparse.Namespace, tally: Tally) -> list[Job]:
@@ -165,7 +169,7 @@ def read_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="scripts/test.sh", allow_abbrev=False,
                                      description="Without options: the essential tests of every topic.")
     for run, text in {"quick": "the fastest tests, without sanitizers", "full": "all tests of CI",
-                      "release": "all other tests", "patch": "the tests of --release that a patch release needs",
+                      "release": "the long tests", "patch": "the tests of --release that a patch release needs",
                       "coverage": "count the lines that --full runs"}.items():
         parser.add_argument("--" + run, dest="run", action="store_const", const=run, help=text)
     parser.add_argument("--topic", action="append", default=[], metavar="NAME",

@@ -55,10 +55,13 @@ class Search:
     def next_turn(self, whole_s: float, left_s: float) -> Turn | None:
         """Those that earlier runs have neglected come first, so that many short runs also reach every target."""
         busy = {turn.target for turn in self.turns.values()}
-        free = [target for target in self.targets if target not in busy and target not in self.failures]
-        if not free or left_s <= 0 or self.is_interrupted:
+        free = [it for it in self.targets if it not in busy and it not in self.failures and left_s > it.left_s_min]
+        if not free or self.is_interrupted:
             return None
-        target = min(free, key=lambda it: (self.given_s[it] / it.weight, self.earlier[it.name].cpu_s / it.weight))
+        used = {group: sum(given for it, given in self.given_s.items() if it.group == group) / share
+                for group, share in SHARES.items()}
+        target = min(free, key=lambda it: (used[it.group], self.given_s[it] / it.weight,
+                                           self.earlier[it.name].cpu_s / it.weight))
         share_s = whole_s * target.weight / sum(it.weight for it in self.targets)
         # Half a share, because turns overrun, and the last target must still get one.
         seconds = max(target.turn_s_min, math.ceil(min(share_s / 2, target.turn_s_max, left_s)))

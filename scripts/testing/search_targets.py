@@ -10,7 +10,7 @@ from run_tier import BUILD_SCRIPT, folder_of
 from tiers import ROOT, Test
 
 BEFORE_LOGIN = tomllib.loads((ROOT / "tests/fuzz/before_login.toml").read_text())
-SHARES = {"login": 0.5, "decoders": 0.1, "sim": 0.2, "careless": 0.1, "recoveries": 0.1}  # of the time
+SHARES = {"login": 0.4, "decoders": 0.1, "sim": 0.2, "careless": 0.1, "long": 0.2}  # of the time
 HANG_S = 60  # of one input; the search may be running at a low priority
 
 
@@ -29,6 +29,7 @@ class Target(abc.ABC):
     unit = "runs"
     turn_s_min = 2
     turn_s_max = 300
+    left_s_min = 0  # of the search, for a turn to begin
 
     @abc.abstractmethod
     def command(self, seed: int, seconds: int, folder: Path) -> list[str]:
@@ -96,8 +97,9 @@ class CarelessClients(Target):
         return f"scripts/test.sh --soak {self.name} --seed {seed} --seconds {seconds}"
 
 
-class Recoveries(Target):
-    turn_s_min = turn_s_max = 120
+class LongRun(Target):
+    """A row of the tier `search`. It runs to its end, so its time is an estimate."""
+    turn_s_min = turn_s_max = left_s_min = 600
 
     def command(self, seed: int, seconds: int, folder: Path) -> list[str]:
         return [*self.test.command, "--seed", str(seed)]
@@ -113,7 +115,9 @@ def simulations(test: Test) -> list[Target]:
         raise LookupError("tests/sim/sim.h has no SIM_PROFILES")
     modes = [("--profile", name) for name in profiles] + [("--restores",), ("--tls",), ("--cold",)]
     plain = [Simulation("sim-" + mode[-1].lstrip("-"), "sim", "plain", test, arguments=mode) for mode in modes]
-    return [*plain, Simulation("sim-sanitized", "sim", "asan", test, weight=len(plain) / 4)]
+    sanitized = [dataclasses.replace(it, name=it.name.removesuffix("-any") + "-sanitized", kind="asan", weight=0.25)
+                 for it in plain]
+    return [*plain, *sanitized]
 
 
 def targets_among(tests: list[Test]) -> list[Target]:
@@ -127,8 +131,8 @@ def targets_among(tests: list[Test]) -> list[Target]:
             targets += simulations(test)
         elif test.name in ("hostile-careless", "threads-careless"):
             targets.append(CarelessClients(test.name, "careless", min(test.builds()), test))
-        elif test.name == "recoveries-seeded":
-            targets.append(Recoveries(test.name, "recoveries", "asan", test))
+        elif "search" in test.suites:
+            targets.append(LongRun(test.name, "long", min(test.builds()), test))
     sums = {group: sum(target.weight for target in targets if target.group == group) for group in SHARES}
     for target in targets:
         target.weight *= SHARES[target.group] / sums[target.group]

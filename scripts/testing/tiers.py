@@ -1,6 +1,6 @@
 """Which test runs when, and against which build. As a program, the gate that leaves no test out.
 
-Meson's suites say both. A test has one tier: `quick`, `essential`, `ordinary` or `release`. Unit tests and
+Meson's suites say both. A test has one tier: `quick`, `essential`, `ordinary`, `release` or `search`. Unit tests and
 transcripts that name none are quick. scripts/test.sh runs the first two tiers, and with --full the first three.
 
 Usage: tiers.py BUILD_FOLDER [TESTS_FOLDER]
@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 ESSENTIAL_TIERS = frozenset(["quick", "essential"])
 FULL_TIERS = ESSENTIAL_TIERS | {"ordinary"}
-TIERS = FULL_TIERS | {"release"}
+TIERS = FULL_TIERS | {"release", "search"}
 IMPORT_OF_TEST = re.compile(r"^\s*(from|import) [\w., ]*_test\b", re.MULTILINE)
 
 

@@ -26,7 +26,6 @@ endforeach
 foreach name, arguments : sim_runs
   test('sim-' + name, sim_exe, suite: ['sim', name == 'first' ? 'quick' : 'ordinary', 'plain'], timeout: 300,
     args: ['--quiet', arguments])
-  test('sim-' + name + '-sanitized', sim_exe, suite: ['sim', 'release'], timeout: 600, args: ['--quiet', arguments])
 endforeach
 
 foreach t : [
@@ -36,10 +35,6 @@ foreach t : [
   ['crash', ['ordinary', 'plain'], 300, ['--crash-points', '--stride', '47']],
   ['crash-sanitized', ['release'], 300, ['--crash-points', '--stride', '397']],
   ['crash-all', ['release', 'plain'], 900, ['--crash-points']],
-  ['scrub-long', ['release', 'plain'], 1200, ['--profile', 'scrub', '--seeds', '1800']],
-  ['histories-long', ['release', 'plain'], 600, ['--profile', 'histories', '--from', '21', '--seeds', '200']],
-  ['reckless-long', ['release', 'plain'], 600, ['--profile', 'reckless', '--from', '41', '--seeds', '260']],
-  ['rollbacks-long', ['release', 'plain'], 600, ['--profile', 'rollbacks', '--from', '21', '--seeds', '200']],
 ]
   test('sim-' + t[0], sim_exe, suite: ['sim'] + t[1], timeout: t[2], args: t[3])
 endforeach

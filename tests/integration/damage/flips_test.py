@@ -2,7 +2,7 @@
 """Bits flip in each kind of file under a running member, after it has read them once. Every kind of read then
 gives what it gave before, or an error that names the cause.
 
-    flips_test.py ETCD SEED FLIPS
+    flips_test.py ETCD FLIPS --seed N
 """
 import base64
 import glob
@@ -144,7 +144,7 @@ def pick(member, rng, kind, model):
 
 
 def main():
-    etcd, seed, flips = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+    etcd, seed, flips = sys.argv[1], int(sys.argv[-1]), int(sys.argv[2])
     rng = random.Random(seed)
     with Cluster(etcd) as cluster:
         member = cluster.members[0]

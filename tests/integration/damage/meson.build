@@ -15,7 +15,7 @@ process_tests += [
   ['damage-repair-all', 'release', [files('repair_test.py'), etcd_exe, etcdutl_exe]],
   ['damage-disk-space', 'release', [files('disk_space_test.py'), etcd_exe, etcdctl_exe], {'build': 'plain'}],
   ['damage-passing', 'ordinary', [files('passing_test.py'), etcd_exe, disk_fault]],
-  ['damage-flips', 'ordinary', [files('flips_test.py'), etcd_exe, '1', '24']],
-  ['damage-flips-long', 'release', [files('flips_test.py'), etcd_exe, '2', '600'], long_run + {'fronts': 3}],
-  ['damage-flips-one-thread', 'release', [files('flips_test.py'), etcd_exe, '3', '200'], long_run + {'fronts': 0}],
+  ['damage-flips', 'ordinary', [files('flips_test.py'), etcd_exe, '24', '--seed', '1']],
+  ['damage-flips-long', 'search', [files('flips_test.py'), etcd_exe, '600', '--seed', '2'], long_run + {'fronts': 3}],
+  ['damage-flips-one-thread', 'search', [files('flips_test.py'), etcd_exe, '200', '--seed', '3'], long_run + {'fronts': 0}],
 ]

@@ -5,7 +5,7 @@ process_tests += [
   ['threads-careless', 'release', careless + ['--seed', '2'], {'build': 'threads', 'fronts': 32}],
   ['hostile-leaving', 'ordinary', [files('leaving_test.py'), etcd_exe]],
   ['hostile-port', 'ordinary', [files('port_test.py'), etcd_exe, '--cases', '20000'], {'fronts': 2}],
-  ['hostile-port-long', 'release', [files('port_test.py'), etcd_exe, '--cases', '300000', '--seed', '2'],
+  ['hostile-port-long', 'search', [files('port_test.py'), etcd_exe, '--cases', '300000', '--seed', '2'],
     long_run + {'fronts': 3}],
   ['hostile-port-memory', 'release', [files('port_test.py'), etcd_exe, '--seed', '3'],
     {'build': 'plain', 'fronts': 0}],

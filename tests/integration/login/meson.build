@@ -4,7 +4,7 @@ process_tests += [
   ['login-matrix', 'ordinary', [files('matrix_test.py'), etcd_exe, proto_descriptor_set]],
   ['login-recipes', 'ordinary', [files('recipes_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe], {'fronts': 0}],
   ['login-side-by-side', 'essential', [files('side_by_side_test.py'), etcd_exe, proto_descriptor_set]],
-  ['login-side-by-side-long', 'release', [files('side_by_side_test.py'), etcd_exe, proto_descriptor_set, '--seed=2',
+  ['login-side-by-side-long', 'search', [files('side_by_side_test.py'), etcd_exe, proto_descriptor_set, '--seed=2',
     '--requests=100000'], long_run],
   ['login-ctl', 'ordinary', [files('ctl_test.py'), etcdctl_exe, etcd_exe, etcdutl_exe]],
   ['login-ctl-etcd', 'release', [files('ctl_test.py'), etcdctl_exe]],

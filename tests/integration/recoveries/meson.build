@@ -1,9 +1,10 @@
 # The manual's recoveries, one after another.
 recovery_sequences = [files('sequences_test.py'), etcd_exe, disk_fault]
 process_tests += [
-  ['recoveries-undo', 'ordinary', [recovery_sequences, 'restore', 'unmounted', 'shortcut:2:interrupted', 'undo:1:far:day']],
+  ['recoveries-unmounted', 'essential', [recovery_sequences, 'restore', 'unmounted']],
+  ['recoveries-undo', 'ordinary', [recovery_sequences, 'pitr', 'shortcut:2:interrupted', 'undo:1:far:day']],
   ['recoveries-going-back', 'ordinary', [recovery_sequences, 'bump', 'put_back', 'etcd', 'revert_one:2:far']],
-  ['recoveries-seeded', 'release', [recovery_sequences, '--seed', '1']],
+  ['recoveries-seeded', 'search', [recovery_sequences, '--seed', '1']],
 ]
 foreach part : range(6)
   process_tests += [['recoveries-pairs-@0@'.format(part + 1), 'release',

@@ -24,7 +24,7 @@ process_tests += [
   ['threads-soak', 'ordinary', [files('soak_test.py'), etcd_exe, '--rounds', '5'], {'build': 'threads'}],
 ]
 foreach fronts : [0, 2, 8]
-  process_tests += [['threads-soak-long-@0@-fronts'.format(fronts), 'release',
+  process_tests += [['threads-soak-long-@0@-fronts'.format(fronts), 'search',
     [files('soak_test.py'), etcd_exe, '--rounds', '45', '--seed', (fronts + 2).to_string()],
     long_run + {'build': 'threads', 'fronts': fronts}]]
 endforeach

@@ -68,10 +68,21 @@ def the_simulators_seeds_are_counted(folder):
     assert target.tried(subprocess.run(command, capture_output=True, text=True, check=True).stdout) == 2
 
 
+def long_rows_take_only_their_share(folder):
+    search = Search(list(TARGETS.values()), {}, folder)
+    for minutes, share in (5, 0), (600, SHARES["long"]):
+        search.given_s = dict.fromkeys(search.given_s, 0)
+        while turn := search.next_turn(60 * minutes, 60 * minutes - sum(search.given_s.values())):
+            search.given_s[turn.target] += turn.seconds
+        long_s = sum(seconds for target, seconds in search.given_s.items() if target.group == "long")
+        assert abs(long_s / (60 * minutes) - share) < 0.03, long_s
+
+
 def a_search_ends_with_its_time(folder):
     assert report_of([played("passes", "true")], folder, 0.2).endswith(" 0 failed\n")
 
 
 with tempfile.TemporaryDirectory() as work:
     run_cases([each_failure_is_kept_with_its_command, an_interrupted_turn_counts_and_is_no_finding,
-               the_simulators_seeds_are_counted, a_search_ends_with_its_time, nothing_is_left_out], Path(work))
+               the_simulators_seeds_are_counted, a_search_ends_with_its_time, nothing_is_left_out,
+               long_rows_take_only_their_share], Path(work))

@@ -14,7 +14,7 @@ foreach kinds, tier : {'3.3,3.3,ours': 'release', '3.4,ours,ours': 'ordinary', '
 endforeach
 foreach kinds : ['3.7,ours,ours', '3.7,3.7,ours', '3.6,ours,ours', '3.6,3.6,ours', '3.6,3.7,ours', '3.5,ours,ours',
                  '3.5,3.5,ours', '3.5,3.6,ours', '3.4,ours,ours', '3.4,3.4,ours', '3.3,3.3,ours']
-  process_tests += [['mixed-calls-long-' + kinds, 'release', [files('calls_test.py'), etcd_exe, kinds, '--calls', '500',
+  process_tests += [['mixed-calls-long-' + kinds, 'search', [files('calls_test.py'), etcd_exe, kinds, '--calls', '500',
     '--hostile', '500', '--rounds', '3', '--seed', '2'], long_run]]
 endforeach
 foreach version : ['3.5.9', '3.5.19', '3.5', '3.6']

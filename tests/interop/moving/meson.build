@@ -35,9 +35,7 @@ process_tests += [
   ['moving-debian', 'ordinary', [files('debian_test.py'), build_root, moving_scripts, 'there_and_back'], {'build': 'plain'}],
   ['moving-debian-all', 'release', [files('debian_test.py'), build_root, moving_scripts], {'build': 'plain'}],
 ]
-foreach seeds : ['1-25', '26-50', '51-75', '76-100']
-  process_tests += [['moving-pasts-' + seeds, 'release', [files('pasts_test.py'), moving_programs, seeds], long_run]]
-endforeach
+process_tests += [['moving-pasts-long', 'search', [files('pasts_test.py'), moving_programs, '1-25'], long_run]]
 foreach version : ['3.3', '3.4', '3.5']
   process_tests += [
     ['moving-v2-clients-' + version, 'release', [files('v2_clients_test.py'), moving_programs, version,

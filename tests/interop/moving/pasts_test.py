@@ -110,7 +110,8 @@ def live(args, seed):
 if __name__ == "__main__":
     options = parser()
     options.add_argument("seeds", nargs="+", type=lambda text: [int(end) for end in text.split("-")])
+    options.add_argument("--seed", type=int, default=0, help="is added to each of the seeds")
     arguments = options.parse_args()
     for ends in arguments.seeds:
         for number in range(ends[0], ends[-1] + 1):
-            print("->", live(arguments, number), flush=True)
+            print("->", live(arguments, arguments.seed + number), flush=True)

@@ -12,10 +12,9 @@ process_tests += [
   ['twin-leases', 'release', twin + ['slow-leader', 'disks-in-turn', 'links-in-turn', '--rounds', '2'], twin_long],
   ['twin-bursts', 'release', twin + ['burst-slow-disks', 'burst-narrow-links', 'burst-long-links',
     'burst-short-deadline', '--at-once', '1'], twin_long + {'fronts': 32}],
+  ['twin-narrow-links', 'release', twin + ['34', '--rounds', '8'], twin_long],
+  ['twin-seeds', 'search', twin + ['1-15', '--rounds', '3'], twin_long],
 ]
-foreach seeds : ['1-15', '16-30', '31-45', '46-60']
-  process_tests += [['twin-seeds-' + seeds, 'release', twin + [seeds, '--rounds', '3'], twin_long]]
-endforeach
 foreach guest : ['kubernetes', 'java', 'python']
   process_tests += [['twin-' + guest, 'release',
     twin + ['lost-quorum+' + guest, '1-4+' + guest, '--rounds', '2', '--at-once', '2'], twin_long]]

@@ -128,9 +128,9 @@ def judge(args, name, stages):
     return True
 
 
-def names_in(word):
+def names_in(word, offset):
     seeds = re.fullmatch(r"(\d+)-(\d+)(\+.*)?", word)
-    return ["%d%s" % (seed, seeds[3] or "") for seed in range(int(seeds[1]), int(seeds[2]) + 1)] if seeds else [word]
+    return ["%d%s" % (offset + seed, seeds[3] or "") for seed in range(int(seeds[1]), int(seeds[2]) + 1)] if seeds else [word]
 
 
 def main(scratch):
@@ -139,13 +139,14 @@ def main(scratch):
         parser.add_argument(program)
     parser.add_argument("stories", nargs="+", help="a seed, FIRST-LAST, or one of %s; each may end in +%s" % (
         ", ".join(NAMED), " or +".join(GUESTS)))
+    parser.add_argument("--seed", type=int, default=0, help="is added to FIRST and LAST")
     parser.add_argument("--at-once", type=int, default=4, help="rounds; each takes about 1 GB of memory")
     parser.add_argument("--rounds", type=int, default=4, help="of a story before each comparison")
     parser.add_argument("--plant", metavar="FLAG", help="a harmful flag for Coracle in half of the rounds; it must be found")
     parser.add_argument("--keep", type=Path, default=scratch, help="a folder for journals and logs; later runs reuse it")
     parser.add_argument("--verbose", action="store_true", help="print every row")
     args = parser.parse_args()
-    names = [name for word in args.stories for name in names_in(word)]
+    names = [name for word in args.stories for name in names_in(word, args.seed)]
     need("unshare", "ip")
     if run(*UNSHARE, "true", status=None).returncode:
         skip("no namespaces can be made here")
