@@ -66,7 +66,7 @@ def encryption():
         follower.stop()
         assert not any(SECRET[1000:1016] in content for content in stored(archive).values())
         for path in before:  # as pruning does in time
-            if path.parent.name in ("bases", "changes"):
+            if path.parent.name in ("bases", "changes", "promises"):
                 path.unlink()
         set_keys(archive, NEW)
         follower = archive.follow(cluster.endpoints())
