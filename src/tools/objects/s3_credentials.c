@@ -47,11 +47,23 @@ static err parse_expiration(const struct s3_issue *issue, int64_t *ret_wall_ns)
     return time_text_parse(bytes_str(text), ret_wall_ns);
 }
 
+/* On ECS, the agent's URL is the secret. */
+static const char *issuer_name(const struct s3_identity *identity)
+{
+    if (identity->container.url)
+        return "the container's agent";
+    return identity->process ? "credential_process" : identity->web.url;
+}
+
 static err ask_issuer(struct s3_issue *issue, const struct s3_identity *identity,
                       const char *ca_bundle, int64_t *ret_expires_at_ms)
 {
-    TRY(identity->process ? s3_issue_by_process(issue, identity->process)
-                          : s3_issue_by_web_identity(issue, &identity->web, ca_bundle));
+    if (identity->process)
+        TRY(s3_issue_by_process(issue, identity->process));
+    else if (identity->container.url)
+        TRY(s3_issue_by_container(issue, &identity->container, ca_bundle));
+    else
+        TRY(s3_issue_by_web_identity(issue, &identity->web, ca_bundle));
     int64_t expires_at_ns = INT64_MAX;
     if (!s3_credentials_are_valid(&issue->credentials))
         return s3_issue_fail(issue, ERR_ACCESS,
@@ -142,8 +154,7 @@ err s3_credentials_get(const struct s3_settings *settings, const struct objects_
         *ret_credentials = copy_issued(&cache.credentials, arena);
     else
         *ret_reason =
-            arena_printf(arena, "no credentials from %s: %s",
-                         identity.process ? "credential_process" : identity.web.url, issue.reason);
+            arena_printf(arena, "no credentials from %s: %s", issuer_name(&identity), issue.reason);
     pthread_mutex_unlock(&cache_lock);
     return result;
 }

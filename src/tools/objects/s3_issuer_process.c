@@ -2,7 +2,6 @@
 #include "objects/s3_issuer.h"
 
 #include "base/check.h"
-#include "wire/json_tree.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -13,8 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define POLL_MS        10
-#define JSON_DEPTH_MAX 8
+#define POLL_MS 10
 
 char **s3_command_words(const char *command, struct arena *arena)
 {
@@ -134,17 +132,22 @@ static const char *text_or_null(const struct json *object, const char *name, str
     return text.len ? arena_copy_str(arena, text) : NULL;
 }
 
-err s3_issue_read_output(struct s3_issue *self, struct bytes output)
+void s3_issue_take_json(struct s3_issue *self, const struct json *object, const char *token_name)
 {
-    const struct json *object;
-    if (!err_ok(json_read(output, JSON_DEPTH_MAX, self->arena, &object)) ||
-        json_int64(json_get(object, "Version")) != 1)
-        return s3_issue_fail(self, ERR_ACCESS, "its output is no JSON with \"Version\": 1");
     self->credentials =
         (struct s3_credentials){text_or_null(object, "AccessKeyId", self->arena),
                                 text_or_null(object, "SecretAccessKey", self->arena),
-                                text_or_null(object, "SessionToken", self->arena)};
+                                text_or_null(object, token_name, self->arena)};
     self->expiration = text_or_null(object, "Expiration", self->arena);
+}
+
+err s3_issue_read_output(struct s3_issue *self, struct bytes output)
+{
+    const struct json *object;
+    if (!err_ok(json_read(output, S3_ISSUED_DEPTH_MAX, self->arena, &object)) ||
+        json_int64(json_get(object, "Version")) != 1)
+        return s3_issue_fail(self, ERR_ACCESS, "its output is no JSON with \"Version\": 1");
+    s3_issue_take_json(self, object, "SessionToken");
     return OK;
 }
 

@@ -4,12 +4,14 @@
 #include "objects/secret_file.h"
 #include "objects/transport.h"
 
+#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #define LOWER_OR_DIGIT "abcdefghijklmnopqrstuvwxyz0123456789"
 #define NAME_BYTES     LOWER_OR_DIGIT "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
+#define ECS_AGENT      "169.254.170.2"
 
 struct profile {
     struct arena *arena;
@@ -277,6 +279,44 @@ static err find_sts(struct s3_web_identity *self, const struct profile *profile,
     return OK;
 }
 
+/* As in Amazon's SDKs, secrets travel without TLS only within this host. */
+static bool is_local_agent(const char *host_and_port, struct arena *arena)
+{
+    static const char *const agents[] = {"localhost", "[::1]", ECS_AGENT, "169.254.170.23",
+                                         "[fd00:ec2::23]"};
+    char *host = arena_copy_str(arena, bytes_str(host_and_port)), *colon = strrchr(host, ':');
+    uint8_t address[4];
+    if (colon && !strchr(colon, ']'))
+        *colon = '\0';
+    for (size_t i = 0; i < sizeof agents / sizeof *agents; i++)
+        if (strcasecmp(host, agents[i]) == 0)
+            return true;
+    return inet_pton(AF_INET, host, address) == 1 && address[0] == IN_LOOPBACKNET;
+}
+
+/* Leaves no URL if neither variable is set. */
+static err find_container(struct s3_container *self, struct arena *arena, const char **ret_reason)
+{
+    const char *path = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
+    if (path && *path != '/')
+        return refuse("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI must begin with a slash", ret_reason);
+    *self = (struct s3_container){path ? arena_printf(arena, "http://" ECS_AGENT "%s", path)
+                                       : variable("AWS_CONTAINER_CREDENTIALS_FULL_URI"),
+                                  variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+                                  variable("AWS_CONTAINER_AUTHORIZATION_TOKEN")};
+    if (!self->url)
+        return OK;
+    struct s3_settings agent;
+    const char *without_query = arena_copy_str(arena, bytes_of(self->url, strcspn(self->url, "?")));
+    if (!read_endpoint(&agent, without_query, arena) ||
+        (strcmp(agent.scheme, "https") != 0 && !is_local_agent(agent.host, arena)))
+        return refuse(
+            "AWS_CONTAINER_CREDENTIALS_FULL_URI must be an https URL, or an http URL of "
+            "loopback or of the agent of EKS or ECS",
+            ret_reason);
+    return OK;
+}
+
 static err find_issuer(struct s3_identity *self, const struct profile *profile, const char *region,
                        const char **ret_reason)
 {
@@ -291,12 +331,15 @@ static err find_issuer(struct s3_identity *self, const struct profile *profile, 
     if (self->web.token_file)
         return find_sts(&self->web, profile, region, ret_reason);
     self->process = profile_get(profile, "credential_process");
-    if (self->process)
+    if (!self->process)
+        TRY(find_container(&self->container, profile->arena, ret_reason));
+    if (self->process || self->container.url)
         return OK;
     return refuse(
         arena_printf(profile->arena,
                      "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put them "
-                     "into the profile '%s'; or use credential_process or a web identity",
+                     "into the profile '%s'; or use credential_process, a web identity or a "
+                     "container's role",
                      profile->name),
         ret_reason);
 }

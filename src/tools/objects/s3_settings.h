@@ -32,11 +32,18 @@ struct s3_web_identity {
     const char *url; /* of STS */
 };
 
-/* Exactly one of stored.key_id, web.token_file and process is set. */
+/* The agent of EKS Pod Identity or of ECS. */
+struct s3_container {
+    const char *url;
+    const char *token_file, *token; /* each may be NULL; the file comes first */
+};
+
+/* Exactly one of stored.key_id, web.token_file, process and container.url is set. */
 struct s3_identity {
     struct s3_credentials stored;
     struct s3_web_identity web;
     const char *process;
+    struct s3_container container;
 };
 
 /* `place` begins with "s3://", and no slash ends it. */

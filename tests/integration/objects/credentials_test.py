@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Temporary credentials from a process and from STS. Every endpoint is a mock on loopback."""
+"""Temporary credentials from a process, from STS and from a container's agent. Every endpoint is a mock on loopback."""
 import json
 import os
 import sys
@@ -33,6 +33,19 @@ class Site:
     def use_web_identity(self):
         (self.folder / "token").write_text("first+/=\n")
         self.place = self.place.having(AWS_WEB_IDENTITY_TOKEN_FILE=str(self.folder / "token"), AWS_ROLE_ARN="arn:role/a")
+
+    def use_agent(self):
+        def answer(request):
+            issued = self.mock.issue()
+            return 200, json.dumps({"Token": issued.pop("SessionToken")} | issued), {}
+
+        agent = s3.Mock()
+        agent.answer = answer
+        (self.folder / "pod").write_text("first\n")
+        self.place = self.place.having(
+            AWS_CONTAINER_CREDENTIALS_FULL_URI="http://127.0.0.1:%d/v1/credentials?a=b" % agent.server.server_port,
+            AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=str(self.folder / "pod"), AWS_CONTAINER_AUTHORIZATION_TOKEN="Basic fixed")
+        return agent
 
     def forms(self):
         return [request.form for request in self.mock.requests if request.form]
@@ -145,7 +158,58 @@ def sts_fails(work):
     assert not site.mock.requests
 
 
+def agent_renews(work):
+    def fault(request):
+        used.add(request.headers["x-amz-security-token"])
+        if request.key == "a/000001":
+            (site.folder / "pod").write_text("second")
+            clock.set(clock_ns=1900 * 10**9)
+
+    site, proxy, used = Site(work), s3.Mock(), set()
+    agent, site.mock.fault = site.use_agent(), fault
+    clock = Orders(str(site.folder / "orders"), os.path.abspath(sys.argv[2]), "")
+    agent.fail_next((429, "", {}))
+    site.place.having(http_proxy=proxy.settings["AWS_ENDPOINT_URL"], no_proxy="localhost", **clock.environment).do("fill", "a", "4")
+    assert len(used) == 2 and not proxy.requests
+    place = site.place.having(AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE="")
+    place.do("put", "b")
+    place.having(AWS_CONTAINER_AUTHORIZATION_TOKEN="").do("put", "c")
+    assert [request.headers["authorization"] for request in agent.requests] == ["first", "first", "second", "Basic fixed", None]
+    assert {(request.command, request.path) for request in agent.requests} == {("GET", "/v1/credentials?a=b")}
+
+
+def agent_comes_last(work):
+    site = Site(work)
+    agent = site.use_agent()
+    site.place.having(**site.mock.settings).do("put", "a")
+    site.use_process("cat answer")
+    site.offer()
+    site.place.do("put", "b")
+    (site.folder / "config").unlink()
+    site.use_web_identity()
+    site.place.do("put", "c")
+    assert not agent.requests
+
+
+def agent_fails(work):
+    site = Site(work)
+    agent = site.use_agent()
+    for answer, words in (((400, "no\nassociation", {}), "association"), ((403, "bad token first", {}), "403"),
+                          ((307, "", {"location": site.mock.settings["AWS_ENDPOINT_URL"]}), "307"),
+                          ((200, "<html>", {}), "no JSON"), ((200, "[]", {}), "incomplete")):
+        agent.fail_next(answer)
+        said = site.place.refuses("ERR_ACCESS", "put", "a")
+        assert words in said and "first" not in said and "/v1/" not in said, said
+    agent.requests.clear()
+    (site.folder / "pod").write_text("two\r\nlines")
+    assert "one line" in site.place.refuses("ERR_ACCESS", "put", "a")
+    for url in "http://other.localhost:%d/", "127.0.0.1:%d":  # without the check, both would lead to the mock
+        place = site.place.having(AWS_CONTAINER_CREDENTIALS_FULL_URI=url % agent.server.server_port)
+        assert "must be an https URL" in place.refuses("ERR_USAGE", "put", "a")
+    assert not agent.requests + site.mock.requests
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-test-") as scratch:
         run_cases([process_runs_once, usual_spellings, process_fails, renews_before_the_end, renews_after_a_refusal,
-                   process_gets_no_password, sts_fails], scratch)
+                   process_gets_no_password, sts_fails, agent_renews, agent_comes_last, agent_fails], scratch)
