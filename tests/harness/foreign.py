@@ -281,6 +281,7 @@ RECIPES = {
     "kubernetes": conda_programs(KUBERNETES, "kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler"),
     "seaweedfs": conda_programs(SEAWEEDFS, "weed"),
     "minio": conda_programs(MINIO, "minio"),
+    "ceph": debian_services("radosgw", "ceph-mon", "ceph-osd"),
     "eslint": node_packages("eslint@9.39.1", "@eslint/js@9.39.1", "globals@17.14.0"),
     "patroni-4.1.1": python_packages("patroni[etcd3,psycopg2-binary]==4.1.1"),
     "ansible": python_packages("ansible-core==2.19.15", "ansible-lint==26.11.0"),

@@ -58,15 +58,36 @@ def call(host, method, target, body=b"", headers=()):
     """One signed request to the bucket; `target` is "/KEY", "?QUERY" or "". Raises OSError."""
     now, target = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), "/" + BUCKET + target
     scope = now[:8] + "/us-east-1/s3/aws4_request"
-    headers = {"host": host, "x-amz-content-sha256": hashlib.sha256(body).hexdigest(), "x-amz-date": now, **dict(headers)}
+    headers = {"host": host, "x-amz-content-sha256": hashlib.sha256(body).hexdigest(), "x-amz-date": now,
+               "content-type": "application/octet-stream", **dict(headers)}
     if body:
         headers["content-md5"] = base64.b64encode(hashlib.md5(body).digest()).decode()
     headers["authorization"] = "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s" % (
         KEY_ID, scope, ";".join(sorted(headers)), signature(SECRET, scope, method, target, headers))
     request = urllib.request.Request("http://" + host + target, body or None, headers, method=method)
-    request.add_header("content-type", "application/octet-stream")
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE_S) as answer:
         return answer.read()
+
+
+def set_manuals_lifecycle(host):
+    """The rules of the manual, as the AWS CLI sends them."""
+    def element(name, value):
+        if isinstance(value, dict):
+            return xml(name, *(element(*item) for item in value.items()))
+        return xml(name, json.dumps(value).strip('"'))
+
+    rules = json.loads(re.search(r"```json(.*?)```", (foreign.ROOT / "docs/operating/s3.md").read_text(), re.DOTALL)[1])
+    call(host, "PUT", "?lifecycle=", xml("LifecycleConfiguration", *(element("Rule", r) for r in rules["Rules"])).encode())
+    stored = call(host, "GET", "?lifecycle=")
+    assert all(part in stored for part in (b"<ExpiredObjectDeleteMarker>true", b">archive/<", b">nightly/<")), stored
+
+
+def make_locked_bucket(server):
+    """It is versioned, and locks each version for a day."""
+    wait_for(lambda: make_bucket(server, {"x-amz-bucket-object-lock-enabled": "true"}), "the server makes a bucket",
+             3 * PATIENCE_S)
+    rule = xml("Rule", xml("DefaultRetention", Mode="COMPLIANCE", Days=1))
+    call(server.host, "PUT", "?object-lock=", xml("ObjectLockConfiguration", rule, ObjectLockEnabled="Enabled").encode())
 
 
 def make_bucket(server, headers=()):
@@ -164,6 +185,8 @@ class Mock:
         self.answer_sizes = []  # (key or listed prefix, bytes of the body)
         self.secrets, self.tokens = {KEY_ID: SECRET}, {}
         self.page_size = 1000
+        self.list_version, self.names_marker, self.heeds_conditions = 2, True, True
+        self.lag_s = lambda key: 0  # until a listing shows the object
         self.order = str  # a listing is sorted by this function of the name
         self.fault = lambda request: None
         self.lock = threading.Lock()
@@ -239,7 +262,7 @@ class Mock:
         return {k: v for k, v in request.headers.items() if k.startswith(("x-amz-meta-", "x-amz-server-side-"))}
 
     def publish(self, request, stored, body):
-        if request.headers["if-none-match"] == "*" and request.key in self.objects:
+        if self.heeds_conditions and request.headers["if-none-match"] == "*" and request.key in self.objects:
             return error(412, "PreconditionFailed")
         self.objects[request.key] = stored
         self.uploads.pop(request.query.get("uploadId"), None)
@@ -269,19 +292,24 @@ class Mock:
 
     def list(self, query):
         prefix = query["prefix"]
-        keys = (key for key in self.objects if key.startswith(prefix) and key > query.get("start-after", ""))
+        after, now = query.get("start-after" if self.list_version == 2 else "marker", ""), time.time()
+        keys = (key for key, stored in self.objects.items() if key.startswith(prefix) and key > after
+                and not 0 <= now - stored.time < self.lag_s(key))
         names = sorted({prefix + "".join(key[len(prefix):].partition("/")[:2]) for key in keys}, key=self.order)
+        encoding = {"EncodingType": "url"} if "encoding-type" in query else {}
         if "continuation-token" in query:
             last = self.order(base64.b64decode(query["continuation-token"]).decode())
             names = [name for name in names if self.order(name) > last]
         page, entries = names[:self.page_size], []
         for name in sorted(page, key=lambda name: name not in self.objects):
-            text, stored = urllib.parse.quote_plus(name, "/"), self.objects.get(name)
+            text, stored = urllib.parse.quote_plus(name, "/") if encoding else name, self.objects.get(name)
             entries.append(xml("CommonPrefixes", Prefix=text) if not stored else xml(
                 "Contents", Key=text, Size=len(stored.content),
                 LastModified=time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(stored.time))))
         more = {"NextContinuationToken": base64.b64encode(page[-1].encode()).decode()} if page != names else {}
-        return 200, xml("ListBucketResult", *entries, IsTruncated=str(bool(more)).lower(), EncodingType="url", **more), {}
+        if more and self.list_version == 1:
+            more = {"NextMarker": page[-1]} if self.names_marker else {}
+        return 200, xml("ListBucketResult", *entries, IsTruncated=str(page != names).lower(), **encoding, **more), {}
 
 
 class Seaweed:
@@ -340,10 +368,7 @@ class Minio:
             self.process = subprocess.Popen([minio, "server", "--quiet", "--address", self.host, self.dir + "/data"],
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment)
         atexit.register(self.stop)
-        wait_for(lambda: make_bucket(self, {"x-amz-bucket-object-lock-enabled": "true"}), "MinIO makes a bucket",
-                 3 * PATIENCE_S)
-        rule = xml("Rule", xml("DefaultRetention", Mode="COMPLIANCE", Days=1))
-        self.call("PUT", "?object-lock=", xml("ObjectLockConfiguration", rule, ObjectLockEnabled="Enabled").encode())
+        make_locked_bucket(self)
 
     def call(self, *request):
         return call(self.host, *request)

@@ -1,6 +1,7 @@
 #include "archive/archive.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 
 #include <fnmatch.h>
 #include <inttypes.h>
@@ -110,11 +111,38 @@ err archive_confirm(struct archive *self)
     return OK;
 }
 
+/* True also after a failure, which the caller's next listing reports. */
+static bool is_listed(struct archive *self, const struct archive_name *name)
+{
+    AUTO(archive_names_done) struct archive_names names = {0};
+    err e = name->kind == ARCHIVE_START
+                ? archive_timelines(self, &names)
+                : archive_list_from(self, name->timeline, name->kind, name->last, &names);
+    for (size_t i = 0; i < names.count; i++)
+        if (names.items[i].timeline == name->timeline && names.items[i].id == name->id &&
+            names.items[i].number == name->number)
+            return true;
+    return !err_ok(e);
+}
+
+/* An archiver that missed one of these in its next listing would write another. */
+static void await_listed(struct archive *self, const struct archive_name *name)
+{
+    if (!objects_place_is_url(objects_place(self->objects)) ||
+        (name->kind != ARCHIVE_ROOT && name->kind != ARCHIVE_START && name->kind != ARCHIVE_BASE))
+        return;
+    uint64_t since_ms = clock_mono_ms();
+    while (!is_listed(self, name) && objects_await_listing(self->objects, since_ms)) {
+    }
+}
+
 err archive_put(struct archive *self, const struct archive_name *name, struct bytes object)
 {
     char text[ARCHIVE_NAME_BYTES];
     TRY(archive_confirm(self));
     err e = objects_put(self->objects, archive_name_text(name, text), object);
+    if (err_ok(e) || err_is(e, ERR_EXISTS))
+        await_listed(self, name);
     if (!err_is(e, ERR_EXISTS) || name->kind == ARCHIVE_START || name->kind == ARCHIVE_ROOT)
         TRY(archive_from_objects(self, e));
     /* A folder may have been unmounted just before the put. */

@@ -1,6 +1,7 @@
 #include "archive/catalog.h"
 
 #include "base/array.h"
+#include "base/clock.h"
 
 #include <sys/param.h>
 
@@ -274,6 +275,13 @@ static err load_stretch(struct archive_timeline *self, struct archive *archive,
     return has_doubt ? ERR_AGAIN : OK;
 }
 
+/* A late listing can cause a hole only among the newest objects. */
+static bool has_young_hole(const struct archive_timeline *self)
+{
+    const struct archive_span *hole = last_of_kind(self, ARCHIVE_SPAN_MISSING);
+    return hole && hole->last_ms + ARCHIVE_CLOCK_SLACK_MS > archive_now_ms();
+}
+
 /* A follower may be writing. It stores a base after its changes, and changes after their gap, so
  * the listings go the other way. A listing may also skip a new name and show a still newer one. So
  * if objects seem to be missing, all changes are listed again, as far as they went the first time.
@@ -294,8 +302,12 @@ static err load_to_end(struct archive_timeline *self, struct archive *archive,
     if (!needs_older_base && !last_of_kind(self, ARCHIVE_SPAN_MISSING))
         return OK;
     self->first_base = 0;
-    TRY(list_changes(self, archive, self->spans[self->span_count - 1].last));
-    find_spans(self);
+    int64_t last = self->spans[self->span_count - 1].last;
+    uint64_t since_ms = clock_mono_ms();
+    do {
+        TRY(list_changes(self, archive, last));
+        find_spans(self);
+    } while (has_young_hole(self) && objects_await_listing(archive->objects, since_ms));
     return OK;
 }
 

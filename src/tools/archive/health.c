@@ -279,10 +279,19 @@ err archive_health_check(struct archive_health *self, struct archive *archive,
                          const struct archive_present *present, enum archive_verdict *ret_verdict)
 {
     enum archive_verdict verdict;
+    uint64_t since_ms = clock_mono_ms();
+    bool had_base =
+        self->base.timeline == present->timeline && self->base.after >= present->run_after;
     TRY(check_once(self, archive, present, &verdict));
     /* A mount may have vanished meanwhile, or another follower may have replaced the base. */
     if (verdict == ARCHIVE_BROKEN || verdict == ARCHIVE_BASELESS)
         TRY(check_once(self, archive, present, &verdict));
+    while (((verdict == ARCHIVE_BROKEN && !self->was_broken) ||
+            (verdict == ARCHIVE_BASELESS && had_base)) &&
+           !objects_lacks_keys(archive->objects) &&
+           objects_await_listing(archive->objects, since_ms))
+        TRY(check_once(self, archive, present, &verdict));
+    self->was_broken = verdict == ARCHIVE_BROKEN;
     *ret_verdict = verdict;
     return OK;
 }

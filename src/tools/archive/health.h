@@ -41,6 +41,7 @@ struct archive_health {
     uint64_t base_ms;         /* of the latest base that is not dated in the future; 0: none */
 
     /* What has been read since `base` became the newest. */
+    bool was_broken; /* at the last check */
     bool has_read_base;
     uint64_t base_auth;
     uint64_t base_key;          /* as objects_last_key */
@@ -54,6 +55,7 @@ struct archive_health {
 void archive_health_done(struct archive_health *self);
 
 /* Unless the verdict is ARCHIVE_HEALTHY, the archive's `failure` has the reason.
+ * In a bucket, a new fault counts only if it outlasts a late listing, which takes some seconds.
  * Fails: if the archive cannot be reached or listed. */
 MUST err archive_health_check(struct archive_health *self, struct archive *archive,
                               const struct archive_present *present,

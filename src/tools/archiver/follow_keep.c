@@ -184,6 +184,8 @@ static err ask_health(struct keeper *self)
     TRY(read_keys(self));
     plan_reread(self);
     TRY(archive_health_check(&self->health, &self->archive, &present, &self->verdict));
+    if (atomic_load(&self->follow->stopping)) /* the check has not waited for a late listing */
+        return ERR_CANCELED;
     /* That is no damage, and a base would store every secret in plain text. */
     if (objects_lacks_keys(self->archive.objects)) {
         atomic_store(&self->follow->lacks_keys, true);

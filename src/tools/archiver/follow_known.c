@@ -32,10 +32,11 @@ static uint64_t number_of(struct bytes known)
     return err_ok(number_read_unsigned(text, 16, &number)) ? number : 0;
 }
 
-err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive)
+err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive,
+                      uint64_t cluster_id)
 {
     if (!*state_dir || archive->identity.id)
-        return archive_root_open(root, archive);
+        return archive_root_open(root, archive, cluster_id);
     const char *place = objects_place(archive->objects);
     char name[TEXT_BYTES], id[TEXT_BYTES];
     AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
@@ -48,17 +49,20 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
         TRY(archive_root_load(root, archive));
         if (!root->identity.id && objects_place_is_url(place)) { /* it has expired */
             archive->identity = (struct archive_identity){number_of(buf_bytes(&known)), 1};
-            return archive_root_open(root, archive);
+            return archive_root_open(root, archive, cluster_id);
         }
-        if (!bytes_equal(buf_bytes(&known), text_of(root->identity.id, id)))
+        bool differs = !bytes_equal(buf_bytes(&known), text_of(root->identity.id, id));
+        if (differs && !objects_place_is_url(place))
             return archive_fail(archive, ERR_UNREACHABLE,
                                 "%s does not hold the archive that this host has written: mount "
                                 "it, or remove %s/%s to use what is there now",
                                 place, objects_place(state), name);
+        if (differs && err_ok(objects_delete(state, name)))
+            (void)err_ok(objects_put(state, name, bytes_str(id)));
         archive->identity = root->identity;
         return OK;
     }
-    TRY(archive_root_open(root, archive));
+    TRY(archive_root_open(root, archive, cluster_id));
     if (err_is(e, ERR_NOT_FOUND))
         e = objects_put(state, name, text_of(root->identity.id, id));
     if (e.code && !err_is(e, ERR_EXISTS))

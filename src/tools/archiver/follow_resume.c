@@ -254,7 +254,8 @@ static err find_timeline(struct follow_resume *self, const struct link_probe *pr
             return refuse_new_timeline(self);
         starts.count = 0;
     }
-    TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive));
+    TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive,
+                          probe->cluster_id));
     follow_set_identity(self->follow, self->archive.identity);
     TRY(archive_timelines(&self->archive, &starts));
     TRY(check_encryption(self, &starts));

@@ -1,10 +1,14 @@
 #include "base/check.h"
+#include "base/clock.h"
 #include "objects/objects_internal.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define DEFAULT_PATIENCE_MS 30000
+#define LAG_STEP_MS         200
 #define PUT_ATTEMPTS        3
 
 bool objects_place_is_url(const char *place)
@@ -73,6 +77,19 @@ bool objects_lacks_keys(const struct objects *self)
 const char *objects_place(const struct objects *self)
 {
     return self->place;
+}
+
+bool objects_await_listing(const struct objects *self, uint64_t since_ms)
+{
+    uint64_t waited_ms = clock_mono_ms() - since_ms;
+    if (!objects_place_is_url(self->place) || waited_ms >= OBJECTS_LAG_MS)
+        return false;
+    do {
+        if (self->settings.stop && *self->settings.stop)
+            return false;
+        poll(NULL, 0, LAG_STEP_MS);
+    } while (clock_mono_ms() - since_ms < MIN(2 * waited_ms, OBJECTS_LAG_MS));
+    return true;
 }
 
 static err begin_call(struct objects *self, const char *verb, const char *name)

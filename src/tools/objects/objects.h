@@ -1,7 +1,8 @@
 /* Objects, which are named runs of bytes, in a folder or in S3-compatible storage.
  *
  *  1. An object appears whole or not at all, and is durable when its put has returned OK.
- *  2. An object never changes. Of two puts under one name, one gets ERR_EXISTS.
+ *  2. An object never changes. Of two puts under one name, one gets ERR_EXISTS. Some servers
+ *     let both succeed, so a name that two writers may choose must suit both contents.
  *  3. After any other error of a put, the object may exist or not.
  *  4. Memory does not grow with the size of an object.
  *  5. If BACKUP_KEY_FILE is set, contents are encrypted (objects/keyring.h, objects/cipher.h). The
@@ -22,6 +23,7 @@
 #include <stdatomic.h>
 
 #define OBJECTS_NAME_BYTES_MAX 255
+#define OBJECTS_LAG_MS         5000 /* some buckets list a put or a deletion only so much later */
 #define OBJECTS_DELETE_MAX     1000
 
 struct objects;
@@ -122,6 +124,11 @@ MUST err objects_list(struct objects *self, const char *folder, const char *afte
 MUST err objects_list_sparse(struct objects *self, const char *folder, const char *stem,
                              const char *after,
                              err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
+
+/* Waits for a listing that may lag behind what happened before the monotonic time `since_ms`. The
+ * waits grow. Returns false if another listing is of no use: in a folder, after a stop, or once
+ * OBJECTS_LAG_MS have passed. */
+bool objects_await_listing(const struct objects *self, uint64_t since_ms);
 
 /* Deleting a missing object is no error. */
 MUST err objects_delete(struct objects *self, const char *name);

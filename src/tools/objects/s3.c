@@ -27,6 +27,7 @@ struct bucket {
     struct s3_settings settings;
     struct s3_client *client;
     bool lacks_conditions; /* the server has refused If-None-Match */
+    bool lists_by_marker;  /* it knows only ListObjects v1 */
 };
 
 struct s3_upload {
@@ -341,6 +342,7 @@ struct listing {
     char *token; /* of the next page; malloc */
     err (*visit)(void *ctx, const struct objects_entry *entry);
     void *ctx;
+    bool is_by_marker;      /* the token is a marker */
     const char *stem;       /* as objects_kind's `list` takes it */
     struct arena arena;     /* of the held names */
     struct s3_listed *held; /* not visited yet; their keys lack the prefix */
@@ -399,8 +401,22 @@ static err visit_held(struct listing *self, struct objects *objects, const char 
     return OK;
 }
 
+/* Without encoding-type, because Huawei's OBS would then repeat the first page for ever. */
+static const char *marker_query(const struct listing *self, struct arena *arena)
+{
+    const char *marker = self->token;
+    if (!marker && *self->after)
+        marker = arena_printf(arena, "%s%s", self->prefix, self->after);
+    return arena_printf(arena, "delimiter=%%2F%s%s&prefix=%s%s", marker ? "&marker=" : "",
+                        s3_escape(marker ? marker : "", "", arena),
+                        s3_escape(self->prefix, "", arena),
+                        s3_escape(self->stem ? self->stem : "", "", arena));
+}
+
 static const char *page_query(const struct listing *self, struct arena *arena)
 {
+    if (self->is_by_marker)
+        return marker_query(self, arena);
     const char *query = arena_printf(
         arena, "delimiter=%%2F&encoding-type=url&list-type=2&prefix=%s%s",
         s3_escape(self->prefix, "", arena), s3_escape(self->stem ? self->stem : "", "", arena));
@@ -413,7 +429,16 @@ static const char *page_query(const struct listing *self, struct arena *arena)
     return query;
 }
 
-/* Leaves no token after the last page. */
+static const char *next_token(const struct listing *self, const struct s3_document *page)
+{
+    if (!self->is_by_marker)
+        return page->next_token;
+    return *page->next_marker || !page->listed_count ? page->next_marker
+                                                     : page->listed[page->listed_count - 1].key;
+}
+
+/* Leaves no token after the last page. Fails also: ERR_UNSUPPORTED if the first page shows that the
+ * server refuses ListObjects v2, or answers it as v1. */
 static err list_page(struct listing *self, struct objects *objects, const char *folder)
 {
     AUTO(call_done) struct call call;
@@ -423,8 +448,15 @@ static err list_page(struct listing *self, struct objects *objects, const char *
     call.request.root = "ListBucketResult";
     if (self->stem && !objects->settings.is_urgent)
         call.request.probe_query =
-            page_query(&(struct listing){self->prefix, "", .stem = "no-such-folder/"}, &call.arena);
+            page_query(&(struct listing){self->prefix, "", .is_by_marker = self->is_by_marker,
+                                         .stem = "no-such-folder/"},
+                       &call.arena);
     err result = call_send(&call);
+    const struct s3_document *page = &call.request.document;
+    if (!self->is_by_marker && !self->token &&
+        (err_ok(result) ? page->is_truncated && !*page->next_token
+                        : err_is(result, ERR_UNSUPPORTED)))
+        return ERR_UNSUPPORTED;
     if (result.code && self->stem && (call.request.was_silent || call.request.status / 100 == 5))
         call.request.reason = arena_printf(
             &call.arena,
@@ -432,14 +464,13 @@ static err list_page(struct listing *self, struct objects *objects, const char *
             "ExpiredObjectDeleteMarker, or delete markers slow its listings down)",
             call.request.reason);
     TRY(call_report(&call, "list", result));
-    const struct s3_document *page = &call.request.document;
+    const char *token = next_token(self, page);
     /* A listing that ended early would make the newest objects look lost. */
-    if (page->is_truncated &&
-        (!*page->next_token || (self->token && strcmp(self->token, page->next_token) == 0)))
+    if (page->is_truncated && (!*token || (self->token && strcmp(self->token, token) == 0)))
         return objects_fail(objects, ERR_IO, "list", folder, "the server names no next page");
     free(TAKE(self->token));
     if (page->is_truncated) {
-        self->token = strdup(page->next_token);
+        self->token = strdup(token);
         CHECK(self->token);
     }
     for (size_t i = 0; i < page->listed_count; i++)
@@ -452,14 +483,21 @@ static err list_page(struct listing *self, struct objects *objects, const char *
 static err s3_list(struct objects *self, const char *folder, const char *stem, const char *after,
                    err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx)
 {
-    const struct bucket *bucket = self->state;
+    struct bucket *bucket = self->state;
     char prefix[2 * (OBJECTS_NAME_BYTES_MAX + 1) + 1];
     snprintf(prefix, sizeof prefix, "%s%s%s", bucket->settings.prefix, folder, *folder ? "/" : "");
-    struct listing listing = {prefix, after, .visit = visit, .ctx = ctx, .stem = stem};
+    struct listing listing = {
+        prefix,      after, .visit = visit, .ctx = ctx, .is_by_marker = bucket->lists_by_marker,
+        .stem = stem};
     arena_init(&listing.arena, 0);
     err result;
     do {
         result = list_page(&listing, self, folder);
+        if (err_is(result, ERR_UNSUPPORTED)) {
+            listing.is_by_marker = true;
+            result = list_page(&listing, self, folder);
+            bucket->lists_by_marker = err_ok(result);
+        }
         if (err_ok(result) && (self->settings.streams_listings || !listing.token))
             result = visit_held(&listing, self, folder);
     } while (err_ok(result) && listing.token);

@@ -84,6 +84,8 @@ static err end_child_of_root(struct reader *self, const char *name)
         document->deleted_count++;
     else if (is(name, "NextContinuationToken"))
         document->next_token = text_of(self);
+    else if (is(name, "NextMarker"))
+        document->next_marker = text_of(self);
     else if (is(name, "IsTruncated"))
         document->is_truncated = is(text_of(self), "true");
     else if (is(name, "EncodingType"))
@@ -174,7 +176,12 @@ err s3_document_read(struct bytes xml, struct arena *arena, struct s3_document *
     struct reader self = {
         .parser = XML_ParserCreate(NULL),
         .arena = arena,
-        .document = {.root = "", .code = "", .message = "", .upload_id = "", .next_token = ""},
+        .document = {.root = "",
+                     .code = "",
+                     .message = "",
+                     .upload_id = "",
+                     .next_token = "",
+                     .next_marker = ""},
     };
     CHECK(self.parser);
     buf_init(&self.text, TEXT_BYTES_MAX);

@@ -18,7 +18,7 @@ struct s3_document {
     size_t deleted_count;
 
     bool is_truncated;
-    const char *next_token;
+    const char *next_token, *next_marker; /* of ListObjects v2 and v1 */
     struct s3_listed *listed; /* objects and common prefixes, decoded and sorted by key */
     size_t listed_count;
 

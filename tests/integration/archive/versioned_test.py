@@ -4,12 +4,11 @@
 """
 import filecmp
 import json
-import re
 import sys
 import time
 from pathlib import Path
 
-from harness import foreign, s3
+from harness import s3
 from harness.archive_past import DAY_MS, HOUR_MS, TIMELINE, Past, hours_ago, time_of
 from harness.archives import Archive
 from harness.client import Client
@@ -38,18 +37,6 @@ def timed(archive, *words):
     done = archive.run(*words, timeout_s=SLOW_S)
     print("%s: %.1f s" % (words[0], time.monotonic() - begin), flush=True)
     return done
-
-
-def set_lifecycle(server):
-    """The manual's rules, as the AWS CLI sends them."""
-    def element(name, value):
-        if isinstance(value, dict):
-            return s3.xml(name, *(element(*item) for item in value.items()))
-        return s3.xml(name, json.dumps(value).strip('"'))
-
-    rules = json.loads(re.search(r"```json(.*?)```", (foreign.ROOT / "docs/operating/s3.md").read_text(), re.DOTALL)[1])
-    server.call("PUT", "?lifecycle=", s3.xml("LifecycleConfiguration", *(element("Rule", r) for r in rules["Rules"])).encode())
-    assert b"<ExpiredObjectDeleteMarker>true" in server.call("GET", "?lifecycle=")
 
 
 def main(etcd, ctl, utl, program, markers_a_day=3 * 86400):
@@ -81,7 +68,7 @@ def main(etcd, ctl, utl, program, markers_a_day=3 * 86400):
             wait_for(lambda words=words: follower.log_lines(words), follower.log_text, SLOW_S)
         merging = json.loads(follower.log_lines("merged old changes")[0])
         assert merging["written"] and merging["deleted"], merging
-        set_lifecycle(server)
+        s3.set_manuals_lifecycle(server.host)
         follower.wait_revision(client.put(b"k").header.revision, SLOW_S)
         follower.wait_healthy(timeout_s=SLOW_S)
         assert not follower.metric('errors_total{side="target"}') + follower.metric("merge_refused"), follower.log_text()

@@ -32,6 +32,20 @@ def contract():
     assert not mock.uploads, "a refused upload leaves no parts"
 
 
+def old_listings():
+    """A server of ListObjects v1 ignores or refuses v2, and need not name the next marker."""
+    for refuses in False, True:
+        mock, place = begin()
+        mock.list_version, mock.names_marker, mock.page_size = 1, refuses, 2
+        if refuses:
+            mock.fault = lambda request: "list-type" in request.query and s3.error(501, "NotImplemented")
+        check_pages(place, 7)
+        mock.objects |= {"site one/" + key: s3.Stored(b"") for key in ("a+ %41/1", "b/1", "b/2", "c")}
+        assert place.names("") == ["a+ %41/", "b/", "c", "many/"]
+    mock.fault = lambda request: request.query.update(marker="")
+    assert "no next page" in place.refuses("ERR_IO", "list", "", "")
+
+
 def passing_failures():
     mock, place = begin()
     mock.fail_next(s3.error(503, "SlowDown"), "drop", s3.error(409, "ConditionalRequestConflict"), (502, "<html>", {}))
@@ -208,4 +222,4 @@ def profiles():
 
 if __name__ == "__main__":
     run_cases([contract, passing_failures, lost_answers, silence, slow_listings, lasting_failures, no_conditions, tls_and_encryption,
-               batches, profiles, a_conflict_ends_an_upload, a_hung_server_gets_no_more_time], at_once=3)
+               batches, profiles, old_listings, a_conflict_ends_an_upload, a_hung_server_gets_no_more_time], at_once=3)

@@ -1,0 +1,114 @@
+"""Archives in storage that is only nearly S3.
+
+    providers_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP [CASE...]
+
+The case ceph runs only if it is named.
+"""
+import random
+import sys
+from pathlib import Path
+
+from harness import s3
+from harness.archives import Archive, History, check_restore
+from harness.ceph import Ceph
+from harness.client import Client
+from harness.cluster import Cluster
+from harness.programs import run
+from harness.snapshots import Tools
+from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
+
+ETCD, CTL, UTL, BACKUP, *CASES = sys.argv[1:]
+TOOLS = Tools(ETCD, CTL, UTL)
+ALERT = "--check-interval=200ms"
+
+
+def names(mock, folder):
+    with mock.lock:
+        return sorted(name for name in mock.objects if folder in name)
+
+
+def late_and_old_listings(cluster):
+    mock, history = s3.Mock(), History(cluster.members, random.Random(1))
+    mock.list_version, mock.page_size, mock.lag_s = 1, 3, lambda key: 1
+    archive = Archive(BACKUP, "s3://backups", mock.settings)
+    follower = archive.follow(cluster.endpoints(), ALERT)
+    follower.wait_revision(history.revision)
+    for _ in range(8):
+        follower.wait_revision(history.write(1))
+    follower.wait_healthy()
+    archive.run("drill", "--endpoints", cluster.endpoints(), "--command-timeout=60s")
+    assert len(names(mock, "/bases/")) == 1 and not follower.metric("faults_total"), follower.log_text()
+
+    lost = names(mock, "/changes/")[-2]
+    with mock.lock:
+        del mock.objects[lost]
+    follower.wait_for_log("took a base", count=2)
+    follower.wait_healthy()
+    assert len(names(mock, "/bases/")) == 2 and follower.metric("faults_total") == 1, follower.log_text()
+    follower.stop()
+    assert "lacks the object" in archive.run("verify", status=1).stderr
+
+
+def start_together(archive, cluster, count):
+    history = History(cluster.members, random.Random(2))
+    followers = [archive.follow(cluster.endpoints(), ALERT, "--state-dir=%s/state%d" % (archive.scratch, number))
+                 for number in range(count)]
+    for follower in followers:
+        follower.wait_healthy()
+    history.write(5)
+    for follower in followers:
+        follower.wait_revision(history.revision)
+        follower.stop()
+    assert [span[:2] for span in archive.spans()] == [(1, "restorable")]
+    archive.run("verify")
+    return history
+
+
+def ignored_conditions(cluster):
+    """The bucket holds the first root record back until the second has come."""
+    def hold(request):
+        if request.command == "PUT" and request.key.startswith("root/"):
+            held.add(next(iter(mock.described(request).values())))
+            return s3.error(503, "SlowDown") if len(held) < 2 else None
+        return None
+
+    mock, held = s3.Mock(), set()
+    mock.heeds_conditions, mock.fault = False, hold
+    archive = Archive(BACKUP, "s3://backups", mock.settings)
+    start_together(archive, cluster, 2)
+    known, = Path(archive.scratch).glob("state0/archive-*")
+    known.write_text("%016x\n" % 7)  # an archiver of an earlier release has lost that race
+    start_together(archive, cluster, 1)
+
+
+def ceph(cluster):
+    server = Ceph()
+    s3.set_manuals_lifecycle(server.host)
+    for number in range(3):
+        archive = Archive(BACKUP, "s3://backups/archive/site %d" % number, server.settings)
+        history = start_together(archive, cluster, 3)
+    follower = archive.follow(cluster.endpoints(), "--base-interval=1s", "--keep=1ms")
+    wait_for(lambda: archive.spans()[0][2] == history.revision and follower.log_lines("pruned"), follower.log_text)
+    follower.stop()
+    check_restore(TOOLS, archive, history.revision, history.ranges[history.revision])
+
+    with Client(cluster.members[0]) as client:
+        for _ in range(9):  # the copy is uploaded in parts
+            client.put(b"large", bytes(1 << 20))
+    for number in range(1001):  # and listed on the second page
+        s3.call(server.host, "PUT", "/nightly/%%21%d" % number, b"x")
+    settings = server.settings | {"BACKUP_DIR": archive.scratch, "BACKUP_METRICS": archive.scratch + "/metrics",
+                                  "BACKUP_COPY_TO": "s3://backups/nightly", "ETCDCTL_ENDPOINTS": cluster.endpoints()}
+    run(BACKUP, "--config=/dev/null", environment=settings)
+    copy, = run(BACKUP, "copies", "s3://backups/nightly", environment=settings).stdout.splitlines()
+    run(BACKUP, "download", copy.split("\t")[0], archive.output, environment=settings)
+
+
+def main():
+    with Cluster(ETCD) as cluster:
+        run_cases([late_and_old_listings, ignored_conditions] + [ceph] * bool(CASES), cluster, only=CASES)
+
+
+if __name__ == "__main__":
+    leave(main())
