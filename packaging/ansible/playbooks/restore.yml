@@ -1,5 +1,5 @@
 ---
-# Restores the whole cluster from a snapshot, an archive or a survivor (plugin_utils/restoring.py).
+# Restores the whole cluster from a snapshot, an archive, a survivor or set-aside data (plugin_utils/restoring.py).
 - name: Plan
   ansible.builtin.import_playbook: parts/plan.yml
   vars:

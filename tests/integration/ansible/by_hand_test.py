@@ -3,6 +3,7 @@
     by_hand_test.py BUILD
 """
 import json
+import re
 import shutil
 
 from harness.packages import make_deb
@@ -41,7 +42,7 @@ def own_files(site):
             for name in THREE]
 
 
-def set_up(site, name, members):
+def set_up(site, name, members, starts=True):
     host = site.hosts[name]
     shutil.copy(next(site.work.glob("coracle_2.0_*.deb")), host.outside("/root/coracle.deb"))
     host.sh("dpkg -i /root/coracle.deb")
@@ -50,7 +51,8 @@ def set_up(site, name, members):
         host.write("/etc/etcd/" + file, site.admin.read("/root/pki/" + file))
     cluster = ",".join("own-%s=http://%s:7001" % (each, site.hosts[each].address) for each in members)
     host.write("/etc/etcd/etcd.conf", SETTINGS.format(name=name, ip=host.address, cluster=cluster))
-    host.sh("systemctl enable --now --no-block etcd")
+    if starts:
+        host.sh("systemctl enable --now --no-block etcd")
 
 
 def cluster(site):
@@ -97,8 +99,24 @@ def restore_a_lost_majority(site):
     site.hosts["etcd3"].sh("rm -r " + MEMBER)
     site.play("restore -e coracle_survivor=newest -e coracle_confirm=true")
     assert ctl(site, "get key") == "key\nlost\n" and len(ids(site)) == 3 and own_files(site) == files
-    assert "etcd1 holds newer data" in site.play(RESTORE)
+    site.restored = site.play(RESTORE)
+    assert "etcd1 holds newer data" in site.restored
     assert ctl(site, "get key") == "key\nsaved\n" and len(ids(site)) == 3 and own_files(site) == files
+
+
+def undo_with_a_new_host_between(site):
+    """The interrupted command must find its record, although the hosts have no token and one has a new address."""
+    undo = re.search(r"To undo this restore: .*coracle\.etcd\.([^\"]*)", site.restored)[1] + " -e coracle_confirm=true"
+    site.kill(undo, "Turn on backups")
+    assert ctl(site, "get key") == "key\nlost\n"
+    ctl(site, "put key saved")
+    site.lose("etcd3")
+    site.add("etcd3", 23)
+    site.admin.sh("rm /root/pki/etcd3*")
+    set_up(site, "etcd3", THREE, starts=False)
+    site.play("replace -e coracle_member=etcd3")
+    assert "has read no backup" in " ".join(site.play(undo).split())
+    assert ctl(site, "get key") == "key\nsaved\n"
 
 
 def upgrade_saves_the_hosts_own_cluster(site):
@@ -108,4 +126,5 @@ def upgrade_saves_the_hosts_own_cluster(site):
 
 
 if __name__ == "__main__":
-    main(cluster, another_cluster, replace, restore_a_lost_majority, upgrade_saves_the_hosts_own_cluster)
+    main(cluster, another_cluster, replace, restore_a_lost_majority, undo_with_a_new_host_between,
+         upgrade_saves_the_hosts_own_cluster)

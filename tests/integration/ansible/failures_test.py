@@ -6,7 +6,6 @@ A run for each task would take an hour. So in one run, each task first fails on 
 and at the hosts, and the task then runs for real. That shows what a failure or a kill would leave, because no task runs
 after a failure. The two exceptions, a failed removal and a host that cannot be configured, have runs of their own.
 """
-import contextlib
 import json
 import re
 import sys
@@ -15,13 +14,12 @@ from pathlib import Path
 from harness.packages import make_deb
 from harness.waiting import wait_for
 
-from rig import FOLDER, THREE, changes_nothing, deployed, main
+from rig import FOLDER, THREE, changes_nothing, deployed, main, patched, read_only
 
 RESTORE = "restore -e coracle_snapshot=etcd.db -e coracle_confirm=true"
 REPLACE = "replace -e coracle_member=etcd3"
 UNITS = "etcd-backup.timer etcd-archive.service etcd-backup-metrics.socket"
 SERVES = "The data is restored, and the cluster serves"
-ACTION = "/root/.ansible/collections/ansible_collections/coracle/etcd/plugins/action/cluster.py"
 FAIL_FIRST = """
 import json, time
 from unittest import mock
@@ -43,21 +41,6 @@ from unittest import mock
 STEPS["remove"] = mock.Mock(side_effect=AnsibleConnectionFailure("cut off"))
 """
 NEVER_ENDS_A_RUN = ("Write keys, rules and settings", "Give the restored cluster")
-
-
-@contextlib.contextmanager
-def patched(site, code):
-    original = site.admin.read(ACTION)
-    site.admin.write(ACTION, original + code)
-    yield
-    site.admin.write(ACTION, original)
-
-
-@contextlib.contextmanager
-def read_only(host, folder):
-    host.sh("mount --make-rshared /; mount --bind -o ro {0} {0}".format(folder))
-    yield
-    host.sh("umount --lazy " + folder)
 
 
 def check_on(site, units, names=THREE):

@@ -106,6 +106,13 @@ def a_key_file_never_replaces_the_key_in_use():
     assert cluster_of("deploy", surveys=held, coracle_backup_key_file="keys").plan
 
 
+def an_unreadable_folder_is_not_empty():
+    """Root may read anything, but not through a loop of links."""
+    has_data = plugin("module_utils.host").has_data
+    Path("loop").symlink_to("loop")
+    assert has_data(Path("loop")) and not has_data(Path("absent")) and not has_data(Path("production.ini"))
+
+
 def other_systems_get_the_static_deb():
     usual, static = Path("coracle_1.0_amd64.deb").absolute(), Path("coracle-static_1.0_amd64.deb").absolute()
     hosts = [{"package_format": "deb", "machine": "x86_64", "is_recent_debian": each} for each in (True, False, True)]
@@ -126,4 +133,5 @@ if __name__ == "__main__":
         clusters_by_hand_take_no_stranger()
         only_unknown_names_are_reported()
         a_key_file_never_replaces_the_key_in_use()
+        an_unreadable_folder_is_not_empty()
         other_systems_get_the_static_deb()

@@ -22,6 +22,7 @@ from harness.waiting import wait_for
 from integration.manual import ledger
 
 FOLDER = "/root/coracle/production"
+ACTION = "/root/.ansible/collections/ansible_collections/coracle/etcd/plugins/action/cluster.py"
 SECRET = "a-secret-of-the-inventory"
 THREE = ("etcd1", "etcd2", "etcd3")
 LOGIN = {"ansible_user": "root", "ansible_python_interpreter": "/usr/bin/python3"}
@@ -230,6 +231,21 @@ class Site:
         stored, = json.loads(self.client.sh(shell + "etcdctl get caller -w json"))["kvs"]
         assert stored["version"] == sum(call[0] == "put" for call in calls), stored
         print("none of %d calls has failed" % len(calls), flush=True)
+
+
+@contextlib.contextmanager
+def patched(site, code):
+    original = site.admin.read(ACTION)
+    site.admin.write(ACTION, original + code)
+    yield
+    site.admin.write(ACTION, original)
+
+
+@contextlib.contextmanager
+def read_only(host, folder):
+    host.sh("mount --make-rshared /; mount --bind -o ro {0} {0}".format(folder))
+    yield
+    host.sh("umount --lazy " + folder)
 
 
 def changes_nothing(output):

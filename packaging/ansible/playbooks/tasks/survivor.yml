@@ -1,5 +1,5 @@
 ---
-- name: Stop the survivors, and read their logs
+- name: Read the logs, and stop the members that write them
   coracle.etcd.cluster:
     step: stop_survivor
   delegate_to: "{{ item }}"

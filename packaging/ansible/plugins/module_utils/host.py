@@ -20,6 +20,7 @@ PROFILE = Path("/etc/profile.d/coracle-etcdctl.sh")
 TEXTFILES = Path("/var/lib/prometheus/node-exporter")  # etcd-backup writes its metrics here if the folder exists
 PROGRAM = Path("/usr/bin/etcd")
 DOWNLOAD = Path("/var/cache/coracle-download.db")  # a snapshot on its way to the control node
+REPLACED_BY = "replaced-by"  # a file in old-LABEL, which names the backup of that restore
 START_PATIENCE_S = 15
 Result = Dict[str, Any]
 
@@ -142,7 +143,10 @@ class Host:
 
 
 def has_data(data_dir: Path) -> bool:
-    return any(path.is_file() for path in data_dir.glob("member/**/*"))
+    """A folder that cannot be read is not known to be empty, so it counts as data."""
+    errors: List[OSError] = []
+    return (any(names for _, _, names in os.walk(data_dir / "member", onerror=errors.append)) or
+            any(not isinstance(error, (FileNotFoundError, NotADirectoryError)) for error in errors))
 
 
 def unquoted(value: str) -> str:

@@ -129,11 +129,13 @@ def drill(host: Host, program: Path) -> str:
     began, timeout_s = time.monotonic(), host.params["timeout"]
     with tempfile.TemporaryDirectory() as scratch:
         # Without the timer, the metrics of this drill would grow old and raise an alert.
-        flags = [] if host.is_enabled("etcd-drill.timer") else [f"--metrics-file={scratch}/unused"]
+        is_scraped = host.is_enabled("etcd-drill.timer") and drill_metrics().parent.exists()
+        metrics = drill_metrics() if is_scraped else Path(scratch, "metrics")
         while True:
-            status, output, errors = host.attempt("nice", program, "drill", f"--wait={timeout_s}s", *flags)
+            status, output, errors = host.attempt("nice", program, "drill", f"--wait={timeout_s}s",
+                                                  f"--metrics-file={metrics}")
             if status == 0 and host.is_active("etcd-archive.service"):
-                if "the present restores" not in errors:
+                if not re.search(r"(?m)^coracle_archive_past_drill_failed\S* 1$", files.read(metrics)):
                     return output.strip()
                 host.module.warn(errors.strip())
                 return "The archive restores the present, but not all of its past: run etcd-backup verify."

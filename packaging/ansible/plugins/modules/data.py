@@ -21,17 +21,21 @@ options:
   key_file: {description: A file of backup keys that C(retired) deletes., type: str}
   wal_dir: {description: The log of the etcd to copy. Empty means inside the data directory., type: str}
   label: {description: Names this restore or removal., type: str, required: true}
+  committed: {description: The label of an unfinished restore whose data C(staged) keeps., type: str}
+  undo_label: {description: For C(swapped) on a host of the replaced cluster. It names the old data., type: str}
+  source: {description: The backup that C(swapped) notes beside that data., type: str}
   snapshot: {description: A copy of the snapshot. It is deleted after use., type: path}
   flags: {description: For C(etcdutl snapshot restore). A read replica has none., type: list, elements: str}
 """
 
+import contextlib
 import re
 import shutil
 from pathlib import Path
 
 from ..module_utils import files
 from ..module_utils.etcdctl import our_programs
-from ..module_utils.host import BACKUP_SETTINGS, PROFILE, TLS, Failure, Host, drill_metrics, has_data
+from ..module_utils.host import BACKUP_SETTINGS, PROFILE, REPLACED_BY, TLS, Failure, Host, drill_metrics, has_data
 
 BACKUP_UNITS = ("etcd-archive.service", "etcd-backup.timer", "etcd-backup-metrics.socket", "etcd-drill.timer")
 JOIN_DROP_IN = Path("/etc/systemd/system/etcd.service.d/ansible-join.conf")
@@ -49,12 +53,16 @@ def make_folder(host: Host, folder: Path) -> None:
     host.change("install", "-d", "-o", user, "-g", host.run("id", "-g", user).strip(), "-m", "700", folder)
 
 
+def delete_staged(data_dir: Path, but: str = "") -> None:
+    for staged in data_dir.iterdir():
+        if re.fullmatch(r"restore-\d{8}T\d{6}Z-[0-9a-f]{8}", staged.name) and staged.name != f"restore-{but}":
+            shutil.rmtree(staged)
+
+
 def stage(host: Host, data_dir: Path, staged: Path) -> None:
     if not (host.params["by_hand"] and data_dir.exists()):
         make_folder(host, data_dir)
-    for abandoned in data_dir.iterdir():
-        if re.fullmatch(r"restore-\d{8}T\d{6}Z-[0-9a-f]{8}", abandoned.name):
-            shutil.rmtree(abandoned)
+    delete_staged(data_dir, but=host.params["committed"])
     make_folder(host, staged)
     if host.params["flags"]:
         host.run((our_programs(host) or Path()) / "etcdutl", "snapshot", "restore", host.params["snapshot"],
@@ -71,28 +79,34 @@ def disable(host: Host, *units: str) -> None:
         host.change("systemctl", "disable", "--now", *loaded)
 
 
-def set_aside(host: Host, data_dir: Path) -> None:
+def set_aside(host: Host, data_dir: Path, label: str, source: str = "") -> None:
     """The service stays disabled until its settings fit its data again."""
     disable(host, "etcd.service")
     if (data_dir / "member").exists():
-        old = data_dir / ("old-" + host.params["label"])
+        old = data_dir / ("old-" + label)
         make_folder(host, old)
+        if source:
+            with contextlib.suppress(OSError):  # a full disk must not stop the restore, and an undo does without
+                files.write(old / REPLACED_BY, source.encode())
         files.move(data_dir / "member", old / "member")
 
 
 def swap(host: Host, data_dir: Path, staged: Path) -> None:
+    if (staged / "member").exists() or (staged / EMPTY).exists():
+        label = host.params["undo_label"]
+        if label and not (data_dir / f"old-{label}/member").exists():
+            set_aside(host, data_dir, label, host.params["source"])
+        else:  # not the replaced cluster's data, so an undo must not find it
+            set_aside(host, data_dir, host.params["label"] + "-other")
     if (staged / "member").exists():
-        set_aside(host, data_dir)
         files.move(staged / "member", data_dir / "member")
-    elif (staged / EMPTY).exists():
-        set_aside(host, data_dir)
     if staged.exists():
-        shutil.rmtree(staged)
+        delete_staged(data_dir)
         files.sync(data_dir)
 
 
 def empty(host: Host, data_dir: Path) -> None:
-    set_aside(host, data_dir)
+    set_aside(host, data_dir, host.params["label"])
     if not host.params["by_hand"] and not host.is_enabled("etcd-drill.timer"):
         host.run("rm", "-f", drill_metrics())  # no drill would refresh them, so an alert would never end
 
@@ -150,6 +164,6 @@ def main(host: Host) -> None:
 
 if __name__ == "__main__":
     Host(state={"choices": ["staged", "swapped", "emptied", "retired", "copied", "started"], "required": True},
-         wal_dir={}, by_hand={"type": "bool"}, join={}, key_file={},
+         wal_dir={}, by_hand={"type": "bool"}, join={}, key_file={}, committed={}, undo_label={}, source={},
          data_dir={"type": "path", "required": True}, label={"required": True}, snapshot={"type": "path"},
          flags={"type": "list", "elements": "str"}).serve(main)

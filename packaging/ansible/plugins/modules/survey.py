@@ -26,8 +26,8 @@ from typing import Iterator
 from ..module_utils import firewall, network, service, users
 from ..module_utils.etcdctl import Etcdctl, line_of, our_programs
 from ..module_utils.files import read
-from ..module_utils.host import (BACKUP_SETTINGS, PROGRAM, SETTINGS, TLS, Failure, Host, Result, assignments,
-                                 backup_keys, differing_names, fingerprint, has_data, written_setting)
+from ..module_utils.host import (BACKUP_SETTINGS, PROGRAM, REPLACED_BY, SETTINGS, TLS, Failure, Host, Result,
+                                 assignments, backup_keys, differing_names, fingerprint, has_data, written_setting)
 
 REPORTED_SETTINGS = ("name", "initial-advertise-peer-urls", "initial-cluster", "learner-role", "wal-dir",
                      "config-file", "join", "force-new-cluster")
@@ -67,6 +67,13 @@ def has_open_log(process: Path) -> bool:
 def is_shared(host: Host, folder: Path) -> bool:
     has_files = any(path.name != "lost+found" for path in folder.glob("[!.]*"))
     return has_files and host.run("stat", "-Lc", "%U", folder) != "etcd\n"
+
+
+def replaced_by(old: Path) -> str:
+    try:
+        return read(old / REPLACED_BY)
+    except OSError:  # an old folder's trouble must not make the host count as down
+        return ""
 
 
 def is_recent_debian() -> bool:
@@ -148,6 +155,7 @@ def inspect(host: Host, data_dir: Path) -> Result:
         "other_data": sorted({str(path) for path in possible_data_dirs(unit) if has_data(path) and
                               path.resolve() != data_dir.resolve() and not path.name.startswith(("old-", "restore-"))}),
         "staged": [path.name[len("restore-"):] for path in data_dir.glob("restore-*")],
+        "set_aside": {path.name[len("old-"):]: replaced_by(path) for path in data_dir.glob("old-*") if has_data(path)},
     }
 
 

@@ -1,11 +1,12 @@
 #!/usr/bin/python
 DOCUMENTATION = """
 module: survivor
-short_description: Get all data of a member that has lost its majority
-description: Stops the member, and returns its C(log_end) as term and index, and its C(cluster_id), if readable.
+short_description: Get all data of a member that has lost its majority, or that a restore has replaced
+description: Returns its C(log_end) as term and index, its C(cluster_id) and its C(history_id), if readable.
 author: Coracle maintainers
 options:
   data_dir: {description: The data directory., type: path, required: true}
+  folder: {description: The old data inside it. Without this the member stops and its own data counts., type: str}
   label: {description: Names this restore., type: str}
   snapshot_for: {description: Also saves a snapshot that this user ID can fetch. The C(output) is its path., type: int}
   timeout: {description: Seconds to wait until the log is applied., type: int}
@@ -25,13 +26,14 @@ from ..module_utils.host import DOWNLOAD, Failure, Host, Result
 
 # The member's settings that bear on what its entries do.
 KEPT_SETTINGS = ("name", "quota-backend-bytes", "max-request-bytes", "enable-v2", "cluster-version-max")
+ISOLATED = ("unshare", "--net", "env", "-i")
 
 
 def apply_log(host: Host, programs: Path, copy: Path) -> None:
     """A follower has the last acknowledged writes only in its log, so a plain snapshot would lack them. A forced
     start applies them. It has no network, so neither a client nor a former peer meets it."""
     own, log = service.settings(host), copy / "log"
-    command = ["unshare", "--net", "env", "-i", str(programs / "etcd"), "--force-new-cluster", f"--data-dir={copy}",
+    command = [*ISOLATED, str(programs / "etcd"), "--force-new-cluster", f"--data-dir={copy}",
                "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://127.0.0.1:2379",
                "--listen-peer-urls=http://0.0.0.0:2380",
                *(f"--{name}={own[name]}" for name in KEPT_SETTINGS if name in own)]
@@ -47,13 +49,14 @@ def apply_log(host: Host, programs: Path, copy: Path) -> None:
             member.terminate()
 
 
-def save(host: Host, programs: Path, last_index: int) -> str:
+def save(host: Host, programs: Path, source: Path, last_index: int) -> str:
     data_dir = Path(host.params["data_dir"])
     copy = data_dir / ("restore-" + host.params["label"])  # if it is left behind, the module data removes it
     os.umask(0o077)
     copy.mkdir()
     try:
-        host.run("cp", "-RL", "--reflink=auto", data_dir / "member", copy)
+        host.run("cp", "-RL", "--reflink=auto", source / "member", copy)
+        host.run("rm", "-f", copy / "member/forced")  # it guards against a forgotten flag
         apply_log(host, programs, copy)
         host.run("rm", "-f", DOWNLOAD)
         said = host.run(programs / "etcdutl", "snapshot", "salvage", DOWNLOAD, "--data-dir", copy)
@@ -69,15 +72,22 @@ def main(host: Host) -> Result:
     programs = our_programs(host)
     if not programs:
         raise Failure("Coracle is not installed")
-    host.change("systemctl", "stop", "etcd.service")
-    findings = json.loads(host.attempt(programs / "etcd", "doctor", "--preflight", "-w", "json")[1] or "{}")
+    source = Path(host.params["data_dir"], host.params["folder"] or "")
+    doctor = [str(programs / "etcd"), "doctor", "--preflight", "-w", "json"]
+    if host.params["folder"]:  # the doctor tells no log's end while it finds a running member
+        doctor = [*ISOLATED, *doctor, f"--data-dir={source}"]
+    else:
+        host.change("systemctl", "stop", "etcd.service")
+    findings = json.loads(host.attempt(*doctor)[1] or "{}")
     text = "".join(finding["text"] for finding in findings.get("findings", []) if finding["rule"] == "log-end")
     log_end = [int(number) for number in re.findall(r"(?:term|entry) (\d+)", text)]
     if host.params["snapshot_for"] is None:
-        return {"log_end": log_end, "cluster_id": text.partition("in cluster ")[2]}
-    return {"output": save(host, programs, log_end[1] if log_end else 0)}
+        identity = host.attempt(programs / "etcdutl", "identity", "--data-dir", source)[1]
+        return {"log_end": log_end, "cluster_id": text.partition("in cluster ")[2],
+                "history_id": "".join(re.findall(r"history=(?!0 )(\w+)", identity))}
+    return {"output": save(host, programs, source, log_end[1] if log_end else 0)}
 
 
 if __name__ == "__main__":
-    Host(data_dir={"type": "path", "required": True}, label={}, snapshot_for={"type": "int"},
+    Host(data_dir={"type": "path", "required": True}, folder={}, label={}, snapshot_for={"type": "int"},
          timeout={"type": "int"}).serve(main)

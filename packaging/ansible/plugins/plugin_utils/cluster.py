@@ -65,6 +65,7 @@ class Cluster:
         self.inventory = {host: Member(host, hostvars[host]) for host in task_vars["groups"].get("etcd", [])}
         if not self.inventory:
             raise Failure("The inventory has no host in the group etcd.")
+        self.inventory_sources = [str(source) for source in task_vars.get("ansible_inventory_sources", [])]
         self.results: Mapping[str, Any] = hostvars["localhost"]
         self.plan: Mapping[str, Any] = {} if playbook else self.results.get("coracle_plan", {})
         self.playbook = str(playbook or self.plan.get("playbook", ""))

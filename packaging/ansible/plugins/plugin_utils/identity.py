@@ -72,7 +72,8 @@ def locate(members: list[Member], playbook: str) -> tuple[Path, bool]:
         if record.token and playbook != "upgrade":
             raise Failure(f"The hosts were set up by hand, but {folder} holds a cluster that deploy has made. Correct "
                           "the inventory, or name a new folder in coracle_dir.")
-        is_taken = record.token or (record.restore and record.restore.get("hosts") != digest(members))
+        is_taken = record.token or (record.restore and record.restore.get("hosts") != digest(members) and
+                                    record.restore.get("cluster_id") not in [m.survey.cluster_id for m in members])
         return folder.with_name(f"{folder.name}-{digest(members)}") if is_taken else folder, True
     if not record.token:
         require_equal({member.host: member.survey.token for member in members})

@@ -8,6 +8,7 @@ from typing import Iterator, Sequence
 from ansible import constants
 
 from ..module_utils import files
+from . import undoing
 from .cluster import Cluster
 
 
@@ -25,7 +26,7 @@ def note(cluster: Cluster, step: str, host: str) -> None:
 def checklist(cluster: Cluster) -> Iterator[tuple[str, Sequence[str] | None, str]]:
     """The step that completes a piece of work, its hosts or None for the whole cluster, and its description."""
     plan, playbook = cluster.plan, cluster.playbook
-    hosts = plan["hosts"]
+    hosts, is_undo = plan["hosts"], cluster.options.get("undo")
     if playbook == "upgrade":
         due = cluster.results.get("coracle_upgrade", {}).get("due", hosts)
         yield "check_package", hosts, "pass the new release's preflight"
@@ -36,7 +37,7 @@ def checklist(cluster: Cluster) -> Iterator[tuple[str, Sequence[str] | None, str
         yield "renew", None, "sign the certificates"
         yield ("finish", None, "replace the CAs") if plan["rotates"] else ("configure", hosts, "hand them out")
     else:
-        yield "stop_survivor", plan["survivors"], "stop the survivors"
+        yield "stop_survivor", plan["survivors"], "read the old data" if is_undo else "stop the survivors"
         yield "install_package", list(plan["packages"]), "install the package"
         if plan["target_leaves"]:
             yield "remove", None, f"remove the old member {plan['target']}"
@@ -53,14 +54,17 @@ def checklist(cluster: Cluster) -> Iterator[tuple[str, Sequence[str] | None, str
     yield "finish", None, "pass the doctor's checks"
 
 
-def state_of_restore(cluster: Cluster) -> str:
+def state_of_restore(cluster: Cluster) -> list[str]:
     begun, prepared = cluster.record.restore, cluster.results.get("coracle_restore", {})
     if not begun or begun["label"] != prepared.get("label"):
-        return "This run has replaced no data."
+        return ["This run has replaced no data."]
     if begun.get("serves"):
-        return ("The data is restored, and the cluster serves. The same command will not restore it again, unless you "
-                "first change the hosts or run another playbook.")
-    return "The restore has begun. The cluster may be down, or lack its users, until the restore is complete."
+        state = "The data is restored, and the cluster serves. The same command will not restore it again."
+    else:
+        state = "The restore has begun. The cluster may be down, or lack its users, until the restore is complete."
+    if cluster.options.flag("start_over"):
+        state += " But leave coracle_start_over out from now on."
+    return [state, *undoing.advice(cluster)]
 
 
 def describe(cluster: Cluster) -> list[str]:
@@ -81,5 +85,5 @@ def describe(cluster: Cluster) -> list[str]:
         advice = "Fix the error. Another run would replace the new member."
     else:
         advice = "Fix the error, and run the same command again."
-    return [*([state_of_restore(cluster)] if cluster.playbook == "restore" else []),
+    return [*(state_of_restore(cluster) if cluster.playbook == "restore" else []),
             *(f"Done: {line}." for line in done), *(f"To do: {line}." for line in to_do), advice]

@@ -43,7 +43,7 @@ def check_record(cluster: Cluster, members: list[Member], playbook: str) -> None
         refuse((m.host for m in members if m.survey.token not in ("", record.token, *record.restore.get("tokens", []))),
                f"belongs to a cluster whose folder is not {cluster.folder}. Set coracle_dir, or copy the folder back.")
     if playbook != "restore":
-        # A run ends the restore, whose command would then replace the data again. Only a lost host justifies that.
+        # Until each host has its new keys and settings, only a lost host justifies another playbook.
         awaits_hosts = record.restore.get("awaits_hosts") and playbook not in ("replace", "remove")
         if awaits_hosts or (record.restore and not record.restore.get("serves")):
             raise Failure("A restore is not complete. Run restore again.")
@@ -358,7 +358,7 @@ def restore(cluster: Cluster, members: list[Member]) -> Plan:
         return plan
     require_our_layout(members)
     refuse((m.host for m in members if m.survey.by_hand and m.survey.is_configured and m.survey.has_data and
-            not cluster.record.restore),
+            "tokens" not in cluster.record.restore),
            "was set up by hand, unlike the other hosts. Correct the inventory, or move its data away.")
     outsiders = identity.outsiders(cluster.record, members)
     if outsiders and cluster.folder != identity.named_folder(cluster.options):  # the hosts have not probed them

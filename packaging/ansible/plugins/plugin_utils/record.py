@@ -35,14 +35,16 @@ class Record:
     generation: int = 1  # of the CAs
     rotation: int = STEADY
     edition: int = 0  # counts revocations and stages of rotations; a host with a higher one exposes an old record
-    restore: dict[str, Any] = field(default_factory=dict)  # one that may have stopped members, until it is complete
+    restore: dict[str, Any] = field(default_factory=dict)  # from its commit until a run of restore has finished
     restored_revision: int = 0
 
     @classmethod
     def load(cls, folder: Path) -> Record:
         path = folder / "record.json"
         try:
-            return cls(**json.loads(path.read_text())) if path.exists() else cls()
+            return cls(**json.loads(path.read_text()))
+        except (FileNotFoundError, NotADirectoryError):
+            return cls()
         except (ValueError, TypeError) as error:
             raise Failure(f"{path} is damaged, or a later release has written it: {error}") from error
 

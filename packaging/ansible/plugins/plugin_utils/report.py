@@ -50,7 +50,11 @@ def questions(cluster: Cluster) -> list[Result]:
         found += question(cluster, f"The inventory lacks {', '.join(sorted(unseen))}, which the hosts' settings name. "
                           "If those still run, this takes a member from their cluster, and causes a split brain.",
                           "others_stopped")
-    if cluster.plan["survivors"]:
+    if cluster.plan["survivors"] and cluster.options.get("undo"):
+        found += question(cluster, f"This stops {', '.join(cluster.plan['hosts'])}, sets their data aside, and returns "
+                          f"to the newest old-{cluster.options.get('undo')} on {', '.join(cluster.plan['survivors'])}. "
+                          "It lacks the writes since that restore, and those that had reached only other members.")
+    elif cluster.plan["survivors"]:
         found += question(cluster, f"This stops {', '.join(cluster.plan['hosts'])}, and restores them from the newest "
                           f"data on {', '.join(cluster.plan['survivors'])}. Writes that have reached only other "
                           "members are lost. Keep those members stopped.")
@@ -105,6 +109,7 @@ def host_steps(cluster: Cluster, member: Member) -> Iterator[str]:
         yield from configuration_steps(cluster, member)
     if cluster.playbook == "restore":
         source = "survivor" if cluster.options.get("survivor") else "backup"
+        source = "former cluster" if cluster.options.get("undo") else source
         yield f"stop, set the data aside, and start with the {source}'s data"
     elif host in plan["start"] and not member.survey.runs:
         yield "bootstrap the cluster" if plan["bootstraps"] else "start the member"

@@ -1,9 +1,11 @@
 """A restore: prepare, ask, stage on all hosts, commit, swap on all hosts, start.
 
-After a lost majority, the snapshot comes from the survivor with the newest data.
+After a lost majority, the snapshot comes from the survivor with the newest data. An undo takes it in the same way
+from the folders that a restore has set aside (undoing.py).
 
 Until the commit the old data is untouched, and a new run begins anew. After it, a run with the same source goes on
-and does not restore again, because clients may already have written to the restored cluster.
+and does not restore again, because clients may already have written to the restored cluster. That holds until a run of
+restore has finished, whichever playbooks run between.
 """
 from __future__ import annotations
 
@@ -14,7 +16,7 @@ import time
 from pathlib import Path
 
 from ..module_utils.host import Failure, Result
-from . import hosts, identity, report, settings, steps
+from . import hosts, identity, report, settings, steps, undoing
 from .cluster import Cluster, parse_members
 from .inventory import Member, refuse
 
@@ -22,11 +24,15 @@ REVISION_MARGIN = 10**9
 ARCHIVE_FLAGS = {"time": "--time", "revision": "--rev", "timeline": "--timeline"}
 FROM_ARCHIVE = "from-archive.db"
 FROM_SURVIVOR = "restore -e coracle_survivor=newest"
+START_OVER = "To replace the data once more, add -e coracle_start_over=true."
 
 
 def source_of(cluster: Cluster) -> list[str]:
-    """The snapshot, the survivor, or the archive with the flags that choose a moment."""
+    """The snapshot, the survivor, or the archive with the flags that choose a moment. An undo overrules these,
+    because its printed command must work with an inventory that names a backup."""
     options = cluster.options
+    if options.get("undo"):
+        return [f"old-{options.get('undo')}"]
     flags = [f"{flag}={options.get(name)}" for name, flag in ARCHIVE_FLAGS.items() if options.get(name) is not None]
     given = [name for name in ("snapshot", "archive", "survivor") if options.get(name)]
     if len(given) != 1 or (flags and given != ["archive"]):
@@ -44,13 +50,27 @@ def status_of(cluster: Cluster, snapshot: Path) -> Result:
     return json.loads(cluster.run("etcdutl", "snapshot", "status", snapshot, "--write-out=json").stdout)
 
 
+def require_target(cluster: Cluster, source: list[str], environment: dict[str, str]) -> None:
+    """The archivers follow a restored cluster at once, so the newest timeline may be the mistake to be corrected."""
+    if not cluster.record.restore or set(source[1:]) - {"--time=latest", "--rev=0", "--timeline=0"}:
+        return
+    spans = json.loads(cluster.run("etcd-backup", "list", source[0], "-w", "json", environment=environment).stdout)
+    ends = {span["timeline"]: span["to"] for span in spans}
+    if len(ends) > 1:
+        raise Failure("\n".join([
+            f"The restore {cluster.record.restore['label']} is not complete, and the archive's newest timeline may "
+            "hold only what it has restored. Choose one with coracle_timeline.",
+            *(f"Timeline {number} ends at {end}." for number, end in ends.items()), *undoing.advice(cluster)]))
+
+
 def read_archive(cluster: Cluster, source: list[str], snapshot: Path) -> tuple[Result, list[str]]:
     """Returns the status of the new snapshot, and what etcd-backup has said. Its warnings are on stderr."""
     options = cluster.options
     keys = {"BACKUP_KEY_FILE": str(options.path("backup_key_file"))} if options.get("backup_key_file") else {}
+    environment = {} if "BACKUP_KEY_FILE" in os.environ else keys
+    require_target(cluster, source, environment)
     snapshot.unlink(missing_ok=True)
-    done = cluster.run("etcd-backup", "snapshot", source[0], snapshot, *source[1:],
-                       environment={} if "BACKUP_KEY_FILE" in os.environ else keys)
+    done = cluster.run("etcd-backup", "snapshot", source[0], snapshot, *source[1:], environment=environment)
     said = [line for line in (done.stdout + done.stderr).splitlines()
             if "--bump-revision" not in line and str(snapshot) not in line]
     return status_of(cluster, snapshot), said
@@ -75,9 +95,25 @@ def request_of(cluster: Cluster, members: list[Member], status: Result) -> str:
 
 
 def goes_on(cluster: Cluster, members: list[Member], request: str) -> bool:
-    begun = cluster.record.restore
-    return begun.get("request") == request and all(m.survey.has_data or begun["label"] in m.survey.staged
-                                                   for m in members if not m.is_replica)
+    """Once the restored cluster has served, other hosts are no reason to begin anew, unless its majority is lost."""
+    record, begun, voters = cluster.record, cluster.record.restore, [m for m in members if not m.is_replica]
+    if not begun or cluster.options.flag("start_over"):
+        return False
+    if not begun.get("serves"):
+        return begun["request"] == request and all(m.survey.has_data or begun["label"] in m.survey.staged
+                                                   for m in voters)
+    *backup, first_voters = json.loads(begun["request"])
+    if backup != json.loads(request)[:-1]:
+        return False
+    kept = {m.name for m in voters if m.survey.has_data and
+            (cluster.by_hand or record.addresses.get(m.name) == m.address)}
+    recorded = record.addresses.keys() - record.replicas
+    if 2 * len(kept) <= len(recorded or {entry.partition("=")[0] for entry in first_voters.split(",")}):
+        return False
+    refuse(sorted({*recorded, *(m.name for m in voters)} - kept),
+           "lacks the restored data, or differs between the inventory and the cluster. The other hosts have served "
+           f"since this restore began, so correct the inventory, or use replace or remove. {START_OVER}")
+    return True
 
 
 # ---- Survivors ----
@@ -91,13 +127,18 @@ def holders(cluster: Cluster, members: list[Member]) -> list[Member]:
 
 
 def survivors(cluster: Cluster, members: list[Member]) -> list[Member]:
-    """For the plan. Empty unless a restore from a survivor begins."""
+    """For the plan. Empty unless an undo or a restore from a survivor begins."""
     word, begun = str(cluster.options.get("survivor") or ""), cluster.record.restore
-    if not word or goes_on(cluster, members, request_of(cluster, members, {})):
+    if not (word or cluster.options.get("undo")) or goes_on(cluster, members, request_of(cluster, members, {})):
         return []
+    if cluster.options.get("undo"):
+        found = [m for m in undoing.keepers(cluster, members) if word in ("", "newest", m.host, m.name)]
+        if not found:
+            raise Failure(f"coracle_survivor={word} names no host with {source_of(cluster)[0]}.")
+        return found
     if begun and not begun.get("serves"):
-        raise Failure("Another restore is not complete, so the hosts' data cannot be compared. Give coracle_snapshot. "
-                      f"A survivor's is in {cluster.folder}.")
+        raise Failure("\n".join(["Another restore is not complete, so the hosts' data cannot be compared. Give "
+                                 f"coracle_snapshot. A survivor's is in {cluster.folder}.", *undoing.advice(cluster)]))
     if any(member.survey.listed for member in members):
         raise Failure("The cluster has a quorum. Use replace for a lost member.")
     found = holders(cluster, members) if word == "newest" else [
@@ -110,8 +151,8 @@ def survivors(cluster: Cluster, members: list[Member]) -> list[Member]:
 
 
 def stop_survivor(cluster: Cluster) -> Result:
-    found = cluster.call("survivor", data_dir=cluster.here.data_dir)
-    return {key: found[key] for key in ("log_end", "cluster_id")}
+    found = cluster.call("survivor", data_dir=cluster.here.data_dir, folder=undoing.folder_on(cluster, cluster.here))
+    return {key: found[key] for key in ("log_end", "cluster_id", "history_id")}
 
 
 def choose_survivor(cluster: Cluster) -> Result:
@@ -121,11 +162,15 @@ def choose_survivor(cluster: Cluster) -> Result:
     told = [f"{host}: its log ends at term {end[0]}, entry {end[1]}." for host, end in ends.items() if end]
     refuse((host for host, end in ends.items() if not end and len(ends) > 1),
            " ".join(["has a damaged log, or Coracle 0.3.0. Name a host in coracle_survivor.", *told]))
-    if cluster.by_hand and len(ends) > 1:  # no record tells which host an earlier restore has left out
-        ids = {m.host: stopped[m.host]["cluster_id"] or m.survey.cluster_id for m in cluster.planned("survivors")}
-        if len(set(ids.values())) > 1 or not all(ids.values()):
-            named = ", ".join(f"{host} ({cluster_id or 'unknown'})" for host, cluster_id in ids.items())
-            raise Failure(" ".join([f"The survivors may be of different clusters: {named}. Name a host in "
+    ids = {m.host: stopped[m.host]["cluster_id"] or ("" if undoing.folder_on(cluster, m) else m.survey.cluster_id)
+           for m in cluster.planned("survivors")}
+    histories = {host: each["history_id"] for host, each in stopped.items()}
+    # By hand, no record tells which host an earlier restore has left out.
+    is_unknown = cluster.by_hand and len(ids) > 1 and not all(ids.values())
+    for kind, marks in ("clusters", ids), ("histories", histories):
+        if is_unknown or len(set(marks.values()) - {""}) > 1:
+            named = ", ".join(f"{host} ({mark or 'unknown'})" for host, mark in marks.items())
+            raise Failure(" ".join([f"The survivors may be of different {kind}: {named}. Name a host in "
                                     "coracle_survivor.", *told]))
     return {"host": max(ends, key=ends.__getitem__), "report": told}
 
@@ -136,7 +181,8 @@ def survivor_snapshot(cluster: Cluster) -> Path:
 
 def save_survivor(cluster: Cluster) -> None:
     saved = cluster.call("survivor", data_dir=cluster.here.data_dir, label=cluster.plan["label"],
-                         snapshot_for=cluster.link.login_uid(), timeout=cluster.timeout_s)["output"]
+                         folder=undoing.folder_on(cluster, cluster.here), snapshot_for=cluster.link.login_uid(),
+                         timeout=cluster.timeout_s)["output"]
     steps.download(cluster, saved, survivor_snapshot(cluster).name)
 
 
@@ -155,12 +201,13 @@ def newer_data(cluster: Cluster, revision: int) -> list[str]:
 
 def prepare(cluster: Cluster) -> Result:
     members, source = cluster.planned("hosts"), source_of(cluster)
-    snapshot, voters = Path(source[0]), settings.initial_cluster(members)
-    status = status_of(cluster, snapshot) if cluster.options.get("snapshot") else {}
+    snapshot, voters, is_undo = Path(source[0]), settings.initial_cluster(members), cluster.options.get("undo")
+    status = status_of(cluster, snapshot) if cluster.options.get("snapshot") and not is_undo else {}
     request, has_asked = request_of(cluster, members, status), bool(cluster.plan["survivors"])
     if goes_on(cluster, members, request):
-        return {"is_new": False, "label": cluster.record.restore["label"], "questions": [],
-                "report": ["The restore that has begun goes on."]}
+        label = cluster.record.restore["label"]
+        return {"is_new": False, "label": label, "questions": [],
+                "report": [f"The restore {label} goes on, and keeps all writes since it began. {START_OVER}"]}
     remarks: list[str] = []
     if cluster.plan["survivors"] and cluster.only_checks:
         return {"questions": [], "report": ["The survivors are compared only after they have stopped."]}
@@ -193,12 +240,14 @@ def prepare(cluster: Cluster) -> Result:
 def stage(cluster: Cluster, snapshot: str) -> None:
     prepared = cluster.results["coracle_restore"]
     hosts.set_data(cluster, "staged", prepared["label"], snapshot=snapshot,
+                   committed=cluster.record.restore.get("label"),
                    flags=list(prepared["flags"].get(cluster.here.host, [])))
 
 
 def commit(cluster: Cluster) -> None:
     """All members get new keys, because lost hosts still have the old ones."""
     record, prepared = cluster.record, cluster.results["coracle_restore"]
+    undo = undoing.note(cluster, str(prepared["label"]), source_of(cluster))
     if not cluster.by_hand:
         steps.begin_record(cluster)
     for name in list(record.addresses):
@@ -206,13 +255,18 @@ def commit(cluster: Cluster) -> None:
     record.initial_cluster, record.restored_revision = "", int(prepared["revision"])
     former_tokens = sorted({str(member.survey.token) for member in cluster.planned("hosts")})
     record.restore = {"request": str(prepared["request"]), "label": str(prepared["label"]), "tokens": former_tokens,
-                      "hosts": identity.digest(cluster.planned("hosts")), "awaits_hosts": True}
+                      "hosts": identity.digest(cluster.planned("hosts")), "awaits_hosts": True, "undo": undo,
+                      "is_unstarted": True}
     cluster.save()
     (cluster.folder / FROM_ARCHIVE).unlink(missing_ok=True)
 
 
 def swap(cluster: Cluster) -> None:
-    hosts.set_data(cluster, "swapped", cluster.results["coracle_restore"]["label"])
+    label = cluster.results["coracle_restore"]["label"]
+    # A restore that 0.6.1 has begun has no such note.
+    undo = cluster.record.restore.get("undo", {"label": label, "hosts": [cluster.here.host], "source": ""})
+    hosts.set_data(cluster, "swapped", label, source=undo["source"],
+                   undo_label=undo["label"] if cluster.here.host in undo["hosts"] else None)
 
 
 def backup_settings(cluster: Cluster) -> None:

@@ -1,13 +1,14 @@
 """The playbooks' steps that ask the cluster or change the record. Each may be killed at any point, and taken again."""
 from __future__ import annotations
 
+import json
 import secrets
 import time
 from typing import Callable
 
 from ..module_utils import files
 from ..module_utils.host import Failure, Result
-from . import authority, report, settings
+from . import authority, report, settings, undoing
 from .cluster import Cluster, Listed, find, hosts_of
 from .inventory import Member
 from .record import OLD_DROPPED, STEADY
@@ -38,7 +39,10 @@ def begin_record(cluster: Cluster) -> None:
 
 def enrol(cluster: Cluster) -> None:
     """Records the members, and makes their certificates and the operator's files."""
+    was_unstarted = cluster.record.restore.pop("is_unstarted", False)  # all hosts have swapped their data
     if cluster.by_hand:
+        if was_unstarted:
+            cluster.save()
         return
     record, members = cluster.record, cluster.planned("enrol")
     if cluster.plan["bootstraps"]:
@@ -71,8 +75,11 @@ def users(cluster: Cluster) -> None:
         if not path.exists():
             cluster.write(path.name, secrets.token_urlsafe(24).encode() + b"\n")
         cluster.etcdctl(users=wanted, password=path.read_text())
-    if record.restore:  # other playbooks may now fix what the drill or the doctor finds
-        record.restore["serves"] = True
+    if record.restore and not record.restore.get("serves"):
+        record.restore["serves"] = True  # other playbooks may now fix what the drill or the doctor finds
+        if cluster.by_hand:  # its hosts have no token, and replace may change their addresses
+            header = json.loads(cluster.ask("member", "list", "--write-out=json", patience_s=SETTLING_S))["header"]
+            record.restore["cluster_id"] = f"{header['cluster_id']:x}"
         cluster.save()
 
 
@@ -239,14 +246,21 @@ def finish(cluster: Cluster) -> Result:
         findings = cluster.ask("doctor", patience_s=min(SETTLING_S, cluster.timeout_s)).splitlines()
     except Failure as failure:
         raise Failure(f"All steps are done, but {failure}") from failure
+    ending = {"undo": undoing.advice(cluster)} if cluster.playbook == "restore" else {}
+    warnings = list(plan["unknown"])
+    if ending and not cluster.results["coracle_restore"]["is_new"]:
+        warnings.append(f"This run has only completed the restore {record.restore['label']}, and has read no backup.")
     if record.token or record.restore:
         if plan["rotates"] and record.rotation == OLD_DROPPED:
             record.generation, record.rotation = record.generation + 1, STEADY
         for member in cluster.planned("enrol"):
             record.replacing = without(record.replacing, member.name)
             record.leaving.pop(member.name, None)
-        record.restore = {}
+        if cluster.playbook == "restore":
+            record.restore = {}
+        for key in "tokens", "awaits_hosts":  # the rest keeps the repeated command from restoring again
+            record.restore.pop(key, None)
         cluster.save()
     backups = [f"{member.host}: {line}" for member in cluster.planned("hosts")
                for line in member.get("backed_up", {}).get("report", [])]
-    return {"doctor": findings, "backups": backups, "warnings": list(plan["unknown"]), "_ansible_verbose_always": True}
+    return {"doctor": findings, "backups": backups, **ending, "warnings": warnings, "_ansible_verbose_always": True}

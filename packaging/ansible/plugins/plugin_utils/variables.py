@@ -13,10 +13,10 @@ from . import settings
 from .cluster import Cluster
 from .inventory import Member, canonical_ip, check_name, refuse
 
-BOOLEANS = ("replica", "firewall", "time_sync", "allow_downtime", "confirm", "new_ca", "others_stopped")
+BOOLEANS = ("replica", "firewall", "time_sync", "allow_downtime", "confirm", "new_ca", "others_stopped", "start_over")
 VARIABLES = (*BOOLEANS, "name", "address", "data_dir", "package", "dir", "clients", "monitors", "timeout", "settings",
              "users", "backup", "backup_key_file", "etcdctl", "member", "snapshot", "archive", "time", "revision",
-             "timeline", "survivor")
+             "timeline", "survivor", "undo")
 REGISTERED = ("surveyed", "checked", "prepared", "staged", "swapped", "configured", "backed_up")
 # The variables that etcd, etcdctl and etcd-backup read. scripts/package-ansible.sh takes them from the sources.
 NAMES = Path(__file__).with_name("names.txt")
