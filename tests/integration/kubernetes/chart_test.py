@@ -27,6 +27,8 @@ def refuses_mistakes(chart):
                           "restore.id=a": "restore.timeline", "restore.id=a,restore.snapshot=a.db": "restore.claim",
                           "restore.id=a,restore.timeline=1,restore.time=yesterday": "time",
                           "restore.id=a,restore.member=other-1": "restore.member",
+                          "restore.undo=a": "restore.id", "restore.id=a,restore.undo=a": "new restore.id",
+                          "restore.id=b,restore.undo=a,restore.timeline=1": "one of",
                           "settings.ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2397": ":2379",
                           "tls.enabled=false,auth.enabled=true": "root.password"}.items():
         assert words in template(chart, values, status=1).stderr, values

@@ -11,7 +11,7 @@ from harness.programs import etcdctl
 from harness.verdict import leave, run_cases
 
 import real_node
-from release import ROOT_USER, STOP, UPGRADE, Release, api, as_app, is_ready, sync, wait
+from release import ROOT_USER, STOP, UPGRADE, Release, add_claim, as_app, is_ready, sync, wait
 
 CHEAP_LOGINS = {"ETCD_BCRYPT_COST": 4}
 UNINSTALL = "helm uninstall etcd"
@@ -87,11 +87,6 @@ def changes_users():
         assert as_app(release, "--user=own:secret", *put) == as_app(release, *put) == "OK\n"
 
 
-def add_claim(release, name, mode="ReadWriteOnce"):
-    api(release.path + "persistentvolumeclaims", {"metadata": {"name": name}, "spec": {
-        "accessModes": [mode], "resources": {"requests": {"storage": "1Gi"}}}})
-
-
 def checks_the_volumes_for_a_restore():
     with Release("tight", replicas=2, tls={"enabled": False}) as release:
         for name in "saved", "data-etcd-0":
@@ -123,7 +118,8 @@ def restores_what_the_check_has_passed():
         add_claim(release, "saved")
         release.put_secret("root", {"password": "secret"})
         release.put_secret("other", {"password": "other"})
-        release.upgrade()
+        release.upgrade("--set " + password("former", "other"))
+        release.values["auth"]["users"] = ROOT_USER | {"former": {"roles": ["root"]}}
         assert "user passwd root" in refusal(release, password("root", "other"))
         as_root("secret", "put", "/app/large", stdin="x" * 500000)
         release.ctl("put /app/key wanted")
@@ -143,6 +139,8 @@ def restores_what_the_check_has_passed():
         release.values["restore"] = {"id": "checked", "claim": "saved", "snapshot": "good.db"}
         sync(release)
         release.expect("wanted")
+        assert "authentication failed" in etcdctl("etcdctl", release.pods()[0]["status"]["podIP"] + ":2379", "--dial-timeout=60s",
+                                                  "--user=former:other", "get", "none", status=None).stderr
 
 
 if __name__ == "__main__":

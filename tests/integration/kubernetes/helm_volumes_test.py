@@ -32,7 +32,7 @@ from worlds import AT_ONCE, World, call, machine, nothing, options
 
 HARD = ["xcc:012:", "xcc:12,0:markers", "xcc:0,12:", "occ:012:markers", "occ:0,12:", "fcc:0,12:", "fcc:12,0:", "cXc:1,02:",
         "cxxcc:01234:markers", "coocc:034,12:", "oxxee:01234:", "cec:02,1:markers", "c:0:markers", "X:0:", "e:0:",
-        "partition", "missed_restore", "overtaken"]
+        "partition", "missed_restore", "overtaken", "newest_comes_last", "closed_port", "unreadable"]
 CALM_S = 10  # a cluster that must not form gets this long to do so
 
 
@@ -79,7 +79,7 @@ def last_line(pod):
 
 
 def advice(pod):
-    return re.search(r"-- mv -T /var/lib/etcd/(\S+) /var/lib/etcd/(\S+)", last_line(pod))
+    return re.search(r" mv -T /var/lib/etcd/(\S+) /var/lib/etcd/([\w-]+)", last_line(pod))
 
 
 def await_calm(world):
@@ -169,6 +169,59 @@ def overtaken():
         return "waits"
 
 
+def newest_comes_last():
+    """Volume snapshots were taken in turn. The two older ones serve, list the third Pod, and pass its index."""
+    with world_of("ccc", True) as world:
+        for number in 0, 1:
+            run("rm", "-r", world.folder / f"volumes/etcd-{number}")
+            run("cp", "-a", f"{outdated[3].volumes}/etcd-{number}", world.folder / "volumes")
+        world.launch([0, 1], "replicas=3")
+        world.run_until(lambda: world.serving == {0, 1}, "the older copies")
+        world.start(2, "replicas=3")
+        world.run_until(lambda: advice(world.pods[2]), "advice")
+        world.pods.pop(2).kill()
+        for _ in range(300):
+            call(world.pods[0], "kv/put", key="AQ==")
+        world.start(2, "replicas=3")
+        assert (names := advice(world.pods[2])), world.describe()
+        (world.pods[2].volume / names[1]).rename(world.pods[2].volume / names[2])
+        world.run_until(world.all_vote, "all Pods as voters")
+        return "serves"
+
+
+def closed_port():
+    """Without port 2381, the cluster grows onto a claim that it has left, and keeps another cluster's out."""
+    with world_of("ccc", True) as world:
+        world.upgrade("replicas=3")
+        world.upgrade("replicas=1")
+        run("rm", "-r", world.folder / "volumes/etcd-2")
+        run("cp", "-a", f"{other[3].volumes}/etcd-2", world.folder / "volumes")
+        rule = ("ipproto", "tcp", "dport", "2381", "to", f"10.92.{world.network}.0/29", "iif", "lo", "blackhole")
+        for number in range(3):
+            run("ip", "-n", f"pod{world.network}-{number}", "rule", "add", *rule)
+        try:
+            world.upgrade("replicas=2")
+            for event in "pre-upgrade", None:
+                world.apply("replicas=3", event)
+            world.start(2, "replicas=3")
+            world.run_until(lambda: advice(world.pods[2]), "advice")
+        finally:
+            for number in range(3):
+                run("ip", "-n", f"pod{world.network}-{number}", "rule", "delete", *rule)
+        return "serves"
+
+
+def unreadable():
+    """No empty cluster begins beside data that cannot be read. These Pods are root, whom only a loop of links stops."""
+    with world_of("eee", False) as world:
+        (world.folder / "volumes/etcd-1").mkdir()
+        (world.folder / "volumes/etcd-1/data").symlink_to("data")
+        for number in 2, 1, 0:
+            world.start(number, "replicas=3")
+        assert "etcd-1 may have data" in last_line(world.pods[0]), world.describe()
+        return "waits"
+
+
 def draw(dice):
     count = dice.choice([1, 3, 3, 3, 5, 5])
     groups = "".join(f"{number}{dice.choice(['', ','])}" for number in dice.sample(range(count), count)).rstrip(",")
@@ -176,7 +229,8 @@ def draw(dice):
 
 
 def attempt(start):
-    story = {"partition": partition, "missed_restore": missed_restore, "overtaken": overtaken}.get(start)
+    story = {"partition": partition, "missed_restore": missed_restore, "overtaken": overtaken,
+             "newest_comes_last": newest_comes_last, "closed_port": closed_port, "unreadable": unreadable}.get(start)
     try:
         print("ok", start, story() if story else explore(*start.split(":")), flush=True)
     except AssertionError as error:

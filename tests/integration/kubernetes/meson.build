@@ -19,3 +19,7 @@ process_tests += [
   ['kubernetes-moving-3.6', 'release', [files('control_plane_test.py'), etcd_exe, '3000', '3.6']],
   ['kubernetes-moving-3.7', 'release', [files('control_plane_test.py'), etcd_exe, '300', '3.7']],
 ]
+foreach first : ['finished', 'half_moved', 'unrecorded']
+  process_tests += [['kubernetes-helm-pairs-' + first.replace('_', '-'), 'release',
+    [files('helm_pairs_test.py'), build_root, '--pairs', first + ':*'], kubernetes_node]]
+endforeach

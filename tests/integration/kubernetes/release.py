@@ -218,6 +218,11 @@ class Release:
                                                  "tls.key": cert.key_pem.decode()})
 
 
+def add_claim(release, name, mode="ReadWriteOnce"):
+    api(release.path + "persistentvolumeclaims", {"metadata": {"name": name}, "spec": {
+        "accessModes": [mode], "resources": {"requests": {"storage": "1Gi"}}}})
+
+
 def as_app(release, *words):
     """What etcdctl prints for a client with the certificate of `app`."""
     files = {name: pki.file_of(text) for name, text in release.secret("etcd-client-app").items()}

@@ -49,6 +49,12 @@ add() { # user or role, its name, flags
     etcdctl "$1" get "$2" >/dev/null 2>&1 || etcdctl "$1" add "$2" ${3:+"$3"} || etcdctl "$1" get "$2"
 }
 
+# Nobody learns its replacement.
+scramble_password() {
+    echo "withdrawing the password of $1, which the values no longer name"
+    etcdctl user passwd "$1" --interactive=false </proc/sys/kernel/random/uuid
+}
+
 enable_auth() {
     etcdctl auth status | grep -q 'Status: true' && return
     add role root

@@ -12,9 +12,11 @@ fetch_briefly() {
     wait
 } 2>/dev/null
 
+other_pods() { seq 0 $((REPLICAS - 1)) | sed "/^$ordinal$/d; s/^/$CLUSTER-/"; }
+
 # Prints lines of "POD ANSWER" for a page of each other Pod.
 fetch_from_others() (
-    for pod in $(seq 0 $((REPLICAS - 1)) | sed "/^$ordinal$/d; s/^/$CLUSTER-/"); do
+    for pod in $(other_pods); do
         echo "$pod $(fetch_briefly "http://$pod.$CLUSTER:2381/$1")" &
     done
     wait
@@ -28,25 +30,58 @@ read_identity() {
 }
 own() { echo " $identity" | sed -n "s/.* $1=\(\w*\).*/\1/p"; }
 
+# Prints a Pod's page /identity as far as its client port tells it, which is without the history ID.
+# The list of members proves that the Pod is of this release and has caught up with a quorum.
+identity_from_client_port() (
+    export ETCDCTL_ENDPOINTS="$SCHEME://$1.$CLUSTER:2379"
+    list_members && status=$(etcdctl endpoint status -w fields 2>/dev/null) || exit 0
+    field() { echo "$status" | sed -n "s/^\"$1\" : //p"; }
+    fetch_briefly "http://$1.$CLUSTER:2381/identity" | grep -E "$ANSWER" || # it may only have been slow
+        printf 'cluster=%x history=0 index=%s url=%s\n' "$(field ClusterID)" "$(field RaftIndex)" "//$1.$CLUSTER.$NAMESPACE.svc:"
+)
+ANSWER='cluster=|HTTP/'
+
+# With an argument, it asks the client ports if no Pod answers on port 2381, which a NetworkPolicy may close.
+fetch_identities() (
+    pages=$(fetch_from_others identity)
+    if [ $# = 0 ] || echo "$pages" | grep -Eq "$ANSWER"; then echo "$pages" && exit; fi
+    for pod in $(other_pods); do printf '%s %s\n' "$pod" "$(identity_from_client_port "$pod")" & done
+    wait
+)
+
 # Counts the other Pods that have a quorum: $ours in this volume's cluster, and $theirs in another one.
-# A cluster that lacks our committed entries is another one, too. $untold run 0.5.0 or earlier.
+# That includes those $behind, which have our IDs and lack our committed entries. $untold run 0.5.0 or earlier.
 # A stale DNS record can lead to another release, whose answer does not count.
+# shellcheck disable=SC2120
 compare_identities() {
     # shellcheck disable=SC2046
-    set -- $(fetch_from_others identity | awk -F '[ =]' -v own="$identity" -v domain=".$CLUSTER.$NAMESPACE.svc:" '
+    set -- $(fetch_identities "$@" | awk -F '[ =]' -v own="$identity" -v domain=".$CLUSTER.$NAMESPACE.svc:" '
         function parse(text, into,   words, i) { for (i = split(text, words); i > 1; i -= 2) into[words[i - 1]] = words[i] "" }
         function differs(id) { return its[id] != mine[id] && its[id] != "0" && mine[id] != "0" }
         BEGIN { parse(own, mine) }
         / 404 / { untold++ }
         index($0, "//" $1 domain) {
             parse($0, its)
-            if (differs("cluster") || differs("history") || its["index"] + 0 < mine["index"] + 0) theirs++; else ours++
+            if (differs("cluster") || differs("history")) theirs++
+            else if (its["index"] + 0 < mine["index"] + 0) behind++
+            else ours++
         }
-        END { print ours + 0, theirs + 0, untold + 0 }')
-    ours=$1 theirs=$2 untold=$3
+        END { print ours + 0, theirs + behind, untold + 0, behind + 0 }')
+    ours=$1 theirs=$2 untold=$3 behind=$4
 }
 
 is_outnumbered() { [ "$theirs" -gt 0 ] && [ "$theirs" -ge "$ours" ]; }
+
+# A cluster that lacks our entries reaches our index in the end, and then nothing tells it from ours.
+# So that mark stays, and it is an empty file. Other marks end when our own cluster serves.
+is_stray_for_good() { [ -e data/stray ] && [ ! -s data/stray ]; }
+mark_stray() {
+    if [ "${behind:-0}" != 0 ] && ! is_stray_for_good; then
+        true >data/stray && sync data/stray data
+    elif [ ! -e data/stray ]; then
+        echo "until its own cluster serves" >data/stray && sync data/stray data
+    fi
+}
 
 # True if a quorum of this volume's voters and a majority of so many Pods need have no Pod in common.
 fits_beside_majority_of() { [ "${voters:-0}" != 0 ] && [ $((voters / 2 + 1 + $1 / 2 + 1)) -le "$1" ]; }
@@ -79,5 +114,6 @@ stop_if_outnumbered() {
         ! is_outnumbered || break
     done
     echo "other Pods serve another cluster; stopping this member"
+    [ "$behind" = 0 ] || (mark_stray) || :
     kill $$
 }

@@ -1,14 +1,15 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # A member's start, which may be killed at any point. One Pod creates the cluster, empty or from a
 # backup, and all others join as learners. docs/internals/helm-chart.md has the rules and reasons.
-ordinal=${ETCD_NAME##*-}
+ordinal=${ETCD_NAME##*-} creator=${RESTORE_MEMBER:-0}
 # A rollback to chart 0.3.0 takes these variables away before it replaces this Pod.
 : "${PEERS:=$ETCD_INITIAL_ADVERTISE_PEER_URLS}" "${REPLICAS:=9}" "${AUTH:=}" "${BOOTSTRAP:=}"
 ETCDCTL_ENDPOINTS=$(echo "$PEERS" | sed s/:2380/:2379/g)
 cd "${ETCD_DATA_DIR%/*}" || exit
 [ -z "${HOOKS_ARE_IGNORED:-}" ] || unset HAS_RUN RESTORE_IS_DONE LAST_RESTORE
 
-has_data() { [ -d data/member ]; }
+is_unreadable() { { stat data/member >/dev/null; } 2>&1 | grep -qv 'No such file'; }
+has_data() { [ -d data/member ] || is_unreadable; }
 move() { identity= && mv -T "$1" "$2" && sync .; }
 pending_restore() { [ -n "${RESTORE_IS_DONE:-}" ] || [ -e "restored-$RESTORE_ID" ] || echo "$RESTORE_ID"; }
 missed_restore() { [ -e "restored-${LAST_RESTORE:-}" ] || echo "${LAST_RESTORE:-}"; }
@@ -29,14 +30,21 @@ mark_restored() {
 # True if this volume is known not to hold the release's cluster. That must outlast an outage of the cluster.
 is_stray() { has_data && [ "$REPLICAS" != 1 ] && { [ -e data/stray ] || [ -n "$(missed_restore)" ]; }; }
 
+# The mark moves with the folder, so restore.undo finds it however far this restore gets. A full disk must not stop that.
+mark_replaced() {
+    [ -z "$(pending_restore)" ] || ! has_data || is_stray || [ -e "data/replaced-by-$RESTORE_ID" ] ||
+        { touch "data/replaced-by-$RESTORE_ID" && sync data; } || :
+}
+
 stay_out() {
     if [ -n "$(missed_restore)" ]; then
         wait_because "this volume may be older than the last restore, so it waits for the restored cluster." \
             "If that is lost, restore again, for example with restore.member=$ETCD_NAME."
     else
-        [ -e data/stray ] || { touch data/stray && sync data; }
+        mark_stray
         wait_because "this volume ($identity) holds another cluster than other Pods have served, or an old copy." \
-            "To join them and keep this data: kubectl -n $NAMESPACE exec $ETCD_NAME -c etcd -- mv -T $PWD/data $PWD/kept-$member-$(own index) ;" \
+            "To join them and keep this data: kubectl -n $NAMESPACE exec $ETCD_NAME -c etcd --" \
+            "sh -c 'ls $PWD/data/stray && mv -T $PWD/data $PWD/kept-$member-$(own index)' ;" \
             "to give this data to all Pods instead, restore with restore.member=$ETCD_NAME."
     fi
 }
@@ -50,6 +58,7 @@ announce() {
     mkdir -p /dev/shm/www
     echo "$NAMESPACE/$ETCD_NAME/$state" >/dev/shm/www/livez
     : >/dev/shm/www/identity
+    echo "${offer:-}" >/dev/shm/www/folders
     [ -z "${httpd:-}" ] || return 0
     httpd -f -p 2381 -h /dev/shm/www &
     httpd=$!
@@ -86,6 +95,9 @@ set_up_staged() {
     [ "$AUTH" != true ] || enable_auth
     [ "$REPLICAS" = 1 ] || etcdctl user list --command-timeout=30s >/dev/null ||
         fail "no Pod could join, because the chart cannot log in as root: set auth.enabled, and the backup's password of root"
+    for user in ${WITHDRAWN:-}; do # here, because no Job follows a restore that finishes after a rollback
+        ! etcdctl user get "$user" --command-timeout=30s >/dev/null 2>&1 || scramble_password "$user"
+    done
     "$@"
 }
 
@@ -144,7 +156,7 @@ join_cluster() {
     fi
 }
 
-another_cluster_serves() { [ -n "$member" ] && compare_identities && is_outnumbered; }
+another_cluster_serves() { [ -n "$member" ] && compare_identities "$@" && is_outnumbered; }
 
 step_with_quorum() {
     listed=$(echo "$members" | sed -n "s/^$ordinal //p")
@@ -155,14 +167,18 @@ step_with_quorum() {
     elif [ -n "$(pending_restore)" ]; then
         stay_out_if_surplus
         move data "before-$RESTORE_ID"
-    elif another_cluster_serves; then
+    elif is_unreadable; then
+        wait_because "cannot read $PWD/data: correct its owner and mode, or replace the volume"
+    elif another_cluster_serves or_client_ports; then
         # The operator has given this data up already.
         if [ -n "$(missed_restore)" ] && [ ! -e "before-$LAST_RESTORE" ]; then move data "before-$LAST_RESTORE"; else stay_out; fi
+    elif is_stray_for_good; then
+        stay_out
     elif [ -z "$member" ]; then
         if [ -n "$listed" ]; then may_run=yes; else leave_removed_member; fi
     elif [ "${listed%% *}" = "$member" ] && ! is_outgrown; then
         may_run=yes
-    elif [ -e data/stray ]; then # an old copy that serves reaches this volume's index in the end
+    elif [ -e data/stray ]; then
         stay_out
     elif [ "$theirs" != 0 ] || [ $((ours + untold)) = 0 ] || { [ "$ours" = 0 ] && [ -n "$listed" ]; }; then
         wait_because "the Pods that serve must say on port 2381 that they are one cluster"
@@ -174,13 +190,16 @@ step_with_quorum() {
 }
 
 step_without_quorum() {
+    mark_replaced
     if has_data && must_make_way; then
         move data "before-$successor"
         mark_restored "$successor"
-    elif [ -n "$(pending_restore)" ] && [ "$ordinal" = "${RESTORE_MEMBER:-0}" ]; then
+    elif [ -n "$(pending_restore)" ] && [ -n "${RESTORE_UNDO:-}" ] && ! choose_origin; then
+        wait_because "$choice"
+    elif [ -n "$(pending_restore)" ] && [ "$ordinal" = "$creator" ]; then
         ! all_others_say "EMPTY|$RESTORE_ID" || create_cluster
     elif [ -n "$(pending_restore)" ]; then
-        wait_because "no quorum answers, and $CLUSTER-${RESTORE_MEMBER:-0} has not restored the data yet"
+        wait_because "no quorum answers, and $CLUSTER-$creator has not restored the data yet"
     elif is_stray || another_cluster_serves; then # whose root may have another password
         stay_out
     elif must_yield; then

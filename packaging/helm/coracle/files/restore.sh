@@ -3,11 +3,12 @@
 
 restore_into_staging() {
     snapshot=staging/snapshot.db
-    if [ -n "${RESTORE_MEMBER:-}" ]; then
-        has_data || fail "restore.member names a Pod without data"
-        cp -a data staging/survivor
+    if [ -n "${RESTORE_MEMBER:-}${RESTORE_UNDO:-}" ]; then
+        [ -n "${origin:-}" ] || has_data || fail "restore.member names a Pod without data"
+        cp -a "${origin:-data}" staging/survivor
         ETCD_FORCE_NEW_CLUSTER=true with_private_member staging/survivor etcdctl snapshot save $snapshot
         rm -rf staging/survivor
+        [ -z "${origin:-}" ] || [ -z "$RESTORE_BUMP" ] || RESTORE_BUMP=$((RESTORE_BUMP + $(revisions_beyond $snapshot)))
     elif [ -n "${RESTORE_UPLOAD:-}" ]; then
         until [ -e upload.db ]; do
             ! restore_is_withdrawn || exit 0

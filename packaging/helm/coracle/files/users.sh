@@ -46,9 +46,15 @@ update_password() { # a user, the roles in the values
     can_log_in "$1"
 }
 
-# Only a password that earlier values have set. Nobody learns its replacement.
+# Only a password that earlier values have set.
 withdraw_password() {
-    ! is_among "$1" "${HAD_PASSWORDS:-}" || etcdctl user passwd "$1" --interactive=false </proc/sys/kernel/random/uuid
+    ! is_among "$1" "${HAD_PASSWORDS:-}" || scramble_password "$1"
+}
+
+# Under `helm template`, the restoring Pod has not known these users (WITHDRAWN).
+withdraw_restored_password() { # a user, and a word if any values have given it a password
+    [ -n "$2" ] && { [ -z "${RESTORE_IS_DONE:-}" ] || [ -n "${HOOKS_ARE_IGNORED:-}" ]; } || return 0
+    has_no_password "$1" || scramble_password "$1"
 }
 
 # For the preflight, which judges a Secret only if the change itself cannot bring or update it.

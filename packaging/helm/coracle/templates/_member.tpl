@@ -68,15 +68,16 @@ ETCD_PEER_CLIENT_CERT_AUTH: "true"
 initContainers:
   - name: restore-{{ $restore.id }}
     {{- include "coracle.container" . | nindent 4 }}
-    {{- include "coracle.shell" (list . "identity" "member" "restore" `[ -z "$(pending_restore)" ] || prepare`) | nindent 4 }}
+    {{- include "coracle.shell" (list . "identity" "member" "restore" "undo" `[ -z "$(pending_restore)" ] || prepare`) | nindent 4 }}
     envFrom:
       - secretRef: {name: {{ include "coracle.archiveSecret" . }}, optional: true}
     env: {{- include "coracle.memberEnv" . | nindent 6 }}
       {{- include "coracle.env" (dict "BACKUP_ARCHIVE" (and (include "coracle.archiveClaim" .) "/snapshots/archive")) | indent 6 }}
+      - {name: WITHDRAWN, valueFrom: {configMapKeyRef: {name: {{ include "coracle.fullname" . }}, key: WITHDRAWN, optional: true}}}
       {{- /* Also the empty ones, or those of a failed attempt would stay. */}}
       {{- range $name, $value := dict "RESTORE_TIMELINE" (int64 $restore.timeline) "RESTORE_REVISION" (int64 $restore.revision) "RESTORE_TIME" $restore.time
           "RESTORE_SNAPSHOT" $restore.snapshot "RESTORE_UPLOAD" $restore.upload "RESTORE_BUMP" (int64 $restore.bumpRevision)
-          "RESTORE_MEMBER" (regexFind "[0-9]+$" ($restore.member | default "")) }}
+          "RESTORE_UNDO" $restore.undo "RESTORE_MEMBER" (regexFind "[0-9]+$" ($restore.member | default "")) }}
       - {name: {{ $name }}, value: {{ $value | default "" | toString | replace "$" "$$" | quote }}}
       {{- end }}
     resources: {{ toJson .Values.resources }}

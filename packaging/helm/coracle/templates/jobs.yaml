@@ -1,3 +1,16 @@
+{{/* The users to whom this restore may give back a withdrawn password. A survivor has today's passwords. */}}
+{{- define "coracle.revivableUsers" }}
+{{- if and .Values.restore.id (or .Values.restore.undo (not .Values.restore.member)) }}
+{{- range $name, $user := .Values.auth.users }}
+{{- if not $user.password }}
+{{ quote $name }}: {{ include "coracle.userHash" $name | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "coracle.userHash" }}{{ sha256sum . | trunc 10 }}{{ end }}
+
 {{- define "coracle.usersScript" }}
 {{- /* An earlier Job that no tool has pruned would go on granting old permissions. */}}
 [ "$AUTH_HASH" = {{ toJson .Values.auth | sha256sum }} ] || fail "newer values have replaced those of this Job"
@@ -28,6 +41,9 @@ enable_auth
 trap - EXIT
 {{- range $name, $user := $auth.users }}
 {{ if $user.password }}update_password {{ $name }} '{{ join " " $user.roles }}' || failed=yes{{ end }}
+{{- end }}
+{{- range $name, $hash := include "coracle.revivableUsers" . | fromYaml }}
+withdraw_restored_password {{ $name }} "${HAD_PASSWORD_{{ $hash }}:-}" || failed=yes
 {{- end }}
 [ -z "${failed:-}" ] || fail "not all users could be set up"
 {{- end }}
@@ -147,6 +163,10 @@ remove_surplus_members
         - {name: TODAYS_MEMBERS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: ETCD_INITIAL_CLUSTER, optional: true}}}
         - {name: AUTH_HASH, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: AUTH_HASH, optional: true}}}
         - {name: HAD_PASSWORDS, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrapped, key: PASSWORDS, optional: true}}}
+        {{- range include "coracle.revivableUsers" . | fromYaml }}
+        - {name: HAD_PASSWORD_{{ . }}, valueFrom: {configMapKeyRef: {name: {{ $name }}-password-{{ . }}, key: USER, optional: true}}}
+        {{- end }}
+        - {name: HOOKS_ARE_IGNORED, valueFrom: {configMapKeyRef: {name: {{ $name }}-no-hooks, key: IGNORED, optional: true}}}
         - {name: LAST_REVISION, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrapped, key: REVISION, optional: true}}}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
@@ -268,6 +288,14 @@ data: {ID: {{ quote . }}}
 spec:
   backoffLimit: 0
   template: {{- include "coracle.jobPod" (list $ "rollback") | nindent 4 }}
+{{- end }}
+{{- /* One marker for each user, because `helm template` cannot read a list in order to extend it. Chart 0.6.1 made none. */}}
+{{- $named := lookup "v1" "ConfigMap" .Release.Namespace (print (include "coracle.fullname" .) "-bootstrapped") | dig "data" "PASSWORDS" "" | splitList " " }}
+{{- range $name, $user := .Values.auth.users }}
+{{- if or $user.password (has $name $named) }}
+{{ include "coracle.hook" (list $ "ConfigMap" (print "-password-" (include "coracle.userHash" $name)) $after 1 "stays") }}
+data: {USER: {{ quote $name }}}
+{{- end }}
 {{- end }}
 {{- range compact (list "-bootstrapped" (and .Values.restore.id (print "-restored-" .Values.restore.id))) }}
 {{- /* If all volumes are lost, only this marker says that the cluster has run. */}}

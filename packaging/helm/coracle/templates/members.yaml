@@ -50,6 +50,9 @@ data:
   AUTH_HASH: {{ toJson .Values.auth | sha256sum | quote }}
   BOOTSTRAP: "{{ and (not .Values.restore.id) (ne (toString .Values.bootstrap) "false") }}"
   RESTORE_ID: {{ .Values.restore.id | default "" | quote }}
+  {{- /* Not in the Pod's template, where a change of users would restart the members. */}}
+  WITHDRAWN: "{{ range $user, $hash := include "coracle.revivableUsers" . | fromYaml }}
+    {{- if lookup "v1" "ConfigMap" $.Release.Namespace (print $name "-password-" $hash) }}{{ $user }} {{ end }}{{ end }}"
   ETCD_INITIAL_CLUSTER: {{ include "coracle.eachMember" (list . "%[1]s=%[2]s:2380") }}
   # Only a Pod of chart 0.3.0 reads the rest, if it restarts before the upgrade reaches it.
   ETCD_INITIAL_CLUSTER_STATE: existing
