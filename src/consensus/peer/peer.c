@@ -237,9 +237,13 @@ void peers_reports_later(struct peers *self)
     io_loop_wake(self->loop);
 }
 
-void peer_report_unreachable(struct peer *self)
+void peer_report_loss(struct peer *self, const struct stream_out *stream)
 {
-    self->report_unreachable = true;
+    const struct stream_out *appends = &self->out[PEER_WAY_APPEND];
+    if (stream == appends || !stream_out_is_open(appends))
+        self->report_unreachable = true;
+    else
+        self->report_interrupted = true;
     peers_reports_later(self->peers);
 }
 
@@ -287,6 +291,7 @@ void peers_deliver_reports(struct peers *self)
         report(peer, &peer->report_active, peer->active ? PEER_ACTIVE : PEER_INACTIVE);
         report(peer, &peer->report_gone, PEER_GONE);
         report(peer, &peer->report_unreachable, PEER_UNREACHABLE);
+        report(peer, &peer->report_interrupted, PEER_INTERRUPTED);
         report(peer, &peer->report_snapshot_failed, PEER_SNAPSHOT_FAILED);
         report(peer, &peer->report_unreadable, PEER_STATE_UNREADABLE);
         report(peer, &peer->report_snapshot_sent, PEER_SNAPSHOT_SENT);

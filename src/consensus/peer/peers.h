@@ -9,7 +9,7 @@
  * So A sends on connections that B opened, and receives on its own. A MsgApp takes the append
  * stream if that is open. Otherwise, like all other messages, it takes the message stream or else a
  * POST /raft. Messages on different ways can overtake each other. If a way is full, the message is
- * dropped and the peer is reported unreachable: nothing here ever waits.
+ * dropped and the loss is reported: nothing here ever waits.
  *
  *     accepted fd ─> peer_conn ── serve.c ──┬─> pages, probes
  *                                           ├─> POST /raft ────────> step

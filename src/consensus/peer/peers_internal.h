@@ -145,7 +145,7 @@ struct peer {
     /* Reports that wait for the input stage. */
     bool report_snapshot_sent;
     bool report_unreachable, report_snapshot_failed, report_active, report_version;
-    bool report_unreadable, report_gone;
+    bool report_unreadable, report_gone, report_interrupted;
     /* Said, until it is over. */
     bool unreachable_said, cluster_said, version_said, removed_said, refused_said;
     struct peer_metrics *metrics; /* NULL: a remote */
@@ -223,7 +223,8 @@ void peer_say_refused(struct peers *self, uint64_t from, const char *detail);
 void peers_step(struct peers *self, struct peer *from, const struct raft_message *message);
 /* Call when a stream opens or closes. A peer is active while both message streams are open. */
 void peer_update_active(struct peer *self, enum peer_direction changed, err why);
-void peer_report_unreachable(struct peer *self);
+/* Messages on that stream may be lost. NULL: a post. */
+void peer_report_loss(struct peer *self, const struct stream_out *stream);
 /* Call after setting a peer's report_* flag. The next input stage delivers the reports. */
 void peers_reports_later(struct peers *self);
 void peers_deliver_reports(struct peers *self);

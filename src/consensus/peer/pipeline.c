@@ -1,7 +1,7 @@
 /* Sends messages by POST /raft while no stream is open. Four posters take messages from a queue,
  * each over its own reusable connection.
  *
- * If a post fails, the message is dropped and the peer is reported unreachable. Raft tolerates such
+ * If a post fails, the message is dropped and the loss is reported. Raft tolerates such
  * losses. A message that has waited longer than a post may take is dropped too. Otherwise a member
  * that was cut off would later receive requests that have long failed.
  *
@@ -32,7 +32,7 @@ static void post_lost(struct poster *self, err why)
     if (peer->metrics)
         metric_add(&peer->metrics->sent_failures, 1);
     post_done(self);
-    peer_report_unreachable(peer);
+    peer_report_loss(peer, NULL);
     peer_failed(peer, "pipeline", why);
 }
 

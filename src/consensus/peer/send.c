@@ -4,11 +4,13 @@
 #include "base/check.h"
 #include "peer/statistics.h"
 
-static void drop(struct peer *self, bool *full_said, const char *way)
+static void drop(struct peer *self, struct stream_out *out)
 {
+    bool *full_said = out ? &out->full_said : &self->pipeline_full_said;
+    const char *way = out ? peer_way_text(out->way) : "pipeline";
     if (self->metrics)
         metric_add(&self->metrics->sent_failures, 1);
-    peer_report_unreachable(self);
+    peer_report_loss(self, out);
     if (*full_said)
         return;
     *full_said = true;
@@ -32,10 +34,8 @@ static void send_one(struct peer *self, const struct raft_message *message)
     }
     if (out ? stream_out_put(out, message) : pipeline_put(self, message))
         statistics_note_message(APPENDS_SENT, message, io_loop_now_ms(self->peers->loop));
-    else if (out)
-        drop(self, &out->full_said, peer_way_text(out->way));
     else
-        drop(self, &self->pipeline_full_said, "pipeline");
+        drop(self, out);
 }
 
 void peers_send(struct peers *self, const struct raft_message *messages, size_t count)

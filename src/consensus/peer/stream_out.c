@@ -101,7 +101,7 @@ void stream_out_attach(struct stream_out *self, struct http_exchange *exchange)
         http_exchange_set_data(before, NULL);
         http_exchange_abort(before);
         forget_frames(self);
-        peer_report_unreachable(peer);
+        peer_report_loss(peer, self);
     }
     const struct http_header headers[] = {
         {BYTES_LIT("X-Server-Version"), bytes_str(peers->server_version_text)},
@@ -130,8 +130,7 @@ void stream_out_detach(struct stream_out *self, err why)
     struct peer *peer = self->peer;
     self->exchange = NULL;
     forget_frames(self);
-    /* The last messages may be lost, so raft must probe the peer again. */
-    peer_report_unreachable(peer);
+    peer_report_loss(peer, self);
     peers_notice(peer->peers, &(struct peer_notice){.kind = PEER_NOTICE_STREAM_DOWN,
                                                     .peer = peer->id,
                                                     .direction = PEER_SENDING,

@@ -101,6 +101,11 @@ bool raft_progress_paused(const struct raft_progress *self)
     return self->state == RAFT_SNAPSHOT || self->flow_paused;
 }
 
+bool raft_progress_is_steady(const struct raft_progress *self)
+{
+    return self->state == RAFT_REPLICATE && !self->is_interrupted;
+}
+
 bool raft_progress_active_lately(const struct raft_progress *self)
 {
     return self->recent_active || self->was_active;

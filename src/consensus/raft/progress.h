@@ -48,6 +48,7 @@ struct raft_progress {
     bool is_rolled_back;   /* by its last heartbeat answer */
     bool has_consented;    /* to an entry, over its present connection */
     bool prefers_snapshot; /* by its last rejection; see raft_config */
+    bool is_interrupted;   /* see raft_report_interrupted; until it accepts an append */
     bool is_learner;
     bool append_due;       /* group_appends: to be sent with the next ready */
     bool append_due_empty; /* even without entries */
@@ -67,5 +68,7 @@ void raft_progress_sent(struct raft_progress *self, size_t entries, uint64_t byt
 /* Would an append tell the member of a higher commit index than those on their way? */
 bool raft_progress_can_bump_commit(const struct raft_progress *self, uint64_t commit);
 bool raft_progress_paused(const struct raft_progress *self);
+/* It is replicating, and nothing suggests that it has gone. */
+bool raft_progress_is_steady(const struct raft_progress *self);
 bool raft_progress_active_lately(const struct raft_progress *self);
 void raft_progress_status(const struct raft_progress *self, struct raft_peer_status *ret_status);

@@ -233,6 +233,11 @@ void raft_transfer_leader(struct raft *self, uint64_t to);
 void raft_remind_transferee(struct raft *self);
 /* Forgets this term's leader until it is heard from again. Ignored with lease-based reads. */
 void raft_forget_leader(struct raft *self);
+/* A connection to the member has failed, but not the one that carries appends. The member is no
+ * heir until it accepts another append. Nothing is sent again: on a narrow link, the copies would
+ * queue behind the originals and delay all later writes. */
+void raft_report_interrupted(struct raft *self, uint64_t id);
+/* Appends may be lost too, so those that the member has not acknowledged are sent again. */
 void raft_report_unreachable(struct raft *self, uint64_t peer);
 /* The snapshot that was being sent to peer has arrived, or failed. */
 void raft_report_snapshot(struct raft *self, uint64_t peer, bool ok);

@@ -49,7 +49,7 @@ static bool send_snapshot(struct raft *self, struct raft_progress *peer)
 err raft_renew_peer(struct raft *self, uint64_t id)
 {
     struct raft_progress *renewed = raft_tracker_get(&self->tracker, id);
-    if (self->role != RAFT_LEADER || !renewed || renewed->state != RAFT_REPLICATE)
+    if (self->role != RAFT_LEADER || !renewed || !raft_progress_is_steady(renewed))
         return ERR_AGAIN;
     if (self->tracker.conf.voters.count == 2 && !renewed->is_learner) {
         TRY(raft_propose(self, BYTES_NONE, NULL));
@@ -62,7 +62,7 @@ err raft_renew_peer(struct raft *self, uint64_t id)
     {
         /* A member without room gets no entries, and may stay behind for good. */
         bool catches_up =
-            peer->state != RAFT_REPLICATE && raft_progress_active_lately(peer) && !peer->no_room;
+            !raft_progress_is_steady(peer) && raft_progress_active_lately(peer) && !peer->no_room;
         if (peer->renews || catches_up)
             return ERR_AGAIN;
     }
@@ -377,6 +377,7 @@ err raft_recv_append_answer(struct raft *self, const struct raft_message *m)
     /* In our term the member can have acknowledged only entries that we sent. */
     if (m->index > raft_log_last_index(&self->log))
         return ERR_MISMATCH;
+    peer->is_interrupted = false;
     bool news = raft_progress_update(peer, m->index);
     /* A member that is probed although it is up to date must also return to replicating. */
     if (news || (peer->match == m->index && peer->state == RAFT_PROBE))
@@ -396,7 +397,8 @@ err raft_recv_heartbeat_answer(struct raft *self, const struct raft_message *m)
     raft_forget_stale_match(peer, m);
     peer->flow_paused = false;
     /* Each heartbeat answer unblocks a probe or a full ring; an empty append is enough for that. */
-    if (peer->match < raft_log_last_index(&self->log) || peer->state == RAFT_PROBE)
+    if (peer->match < raft_log_last_index(&self->log) || peer->state == RAFT_PROBE ||
+        peer->is_interrupted)
         send_append(self, peer, true);
     /* The member was still in our term after the reads up to this number began (thesis 6.4). */
     if (m->context.len == 8) {
@@ -427,12 +429,21 @@ err raft_recv_snapshot_status(struct raft *self, const struct raft_message *m)
     return OK;
 }
 
+void raft_report_interrupted(struct raft *self, uint64_t id)
+{
+    struct raft_progress *peer = raft_tracker_get(&self->tracker, id);
+    if (self->role != RAFT_LEADER || !peer)
+        return;
+    peer->has_consented = false; /* it may return from another rollback */
+    peer->is_interrupted = true;
+}
+
 err raft_recv_unreachable(struct raft *self, const struct raft_message *m)
 {
     struct raft_progress *peer = raft_tracker_get(&self->tracker, m->from);
     if (!peer)
         return OK;
-    peer->has_consented = false; /* it may return from another rollback */
+    raft_report_interrupted(self, peer->id);
     /* The appends in flight are probably lost. */
     if (peer->state == RAFT_REPLICATE)
         raft_progress_become_probe(peer);

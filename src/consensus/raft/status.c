@@ -174,7 +174,7 @@ uint64_t raft_heir(const struct raft *self)
     const struct raft_progress *best = NULL;
     for (uint32_t i = 0; i < self->tracker.count; i++) {
         const struct raft_progress *peer = &self->tracker.peers[i];
-        if (peer->id == self->config.id || peer->state != RAFT_REPLICATE ||
+        if (peer->id == self->config.id || !raft_progress_is_steady(peer) ||
             !raft_progress_active_lately(peer) || peer->no_room || peer->unfit ||
             !raft_id_set_has(&self->tracker.conf.voters, peer->id))
             continue;

@@ -70,7 +70,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
     case PEER_INACTIVE:
         judge_note_disconnected(&self->judge, id);
         p->version_is_fresh = p->renewal.is_known = p->renewal.is_fresh = false;
-        raft_report_unreachable(self->raft, id); /* appends are lost; it is no heir now */
+        raft_report_interrupted(self->raft, id);
         leases_doubt_leadership(self);
         if (BUG(silence_counts_as_gone) && campaign_peer_gone(&self->campaign, id))
             leases_leader_refused(self);
@@ -81,6 +81,9 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
         break;
     case PEER_UNREACHABLE:
         raft_report_unreachable(self->raft, id);
+        break;
+    case PEER_INTERRUPTED:
+        raft_report_interrupted(self->raft, id);
         break;
     case PEER_SNAPSHOT_SENT:
     case PEER_SNAPSHOT_FAILED:

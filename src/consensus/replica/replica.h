@@ -313,7 +313,8 @@ enum replica_peer_event {
     PEER_ACTIVE, /* a connection carries its messages */
     PEER_INACTIVE,
     PEER_GONE,        /* its streams have ended, and its port refuses a new connection */
-    PEER_UNREACHABLE, /* a message was dropped */
+    PEER_UNREACHABLE, /* messages may be lost, appends included */
+    PEER_INTERRUPTED, /* messages may be lost, but the stream of appends is intact */
     PEER_SNAPSHOT_SENT,
     PEER_SNAPSHOT_FAILED,
     PEER_STATE_UNREADABLE, /* failed: this member's own store is damaged where it was read */

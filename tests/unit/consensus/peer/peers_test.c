@@ -560,9 +560,22 @@ static void test_urls_in_turn(void **state)
     pair_free(pair);
 }
 
+static void test_lost_heartbeats_lose_no_appends(void **state)
+{
+    struct pair *pair = pair_up(&(struct node_config){.queue_bytes_max = 100});
+    struct raft_message messages[100];
+    for (unsigned i = 0; i < 100; i++)
+        messages[i] = heartbeat(A, B);
+    peers_send(pair->a.peers, messages, 100);
+    NET_WAIT(&net, pair->a.reports[PEER_INTERRUPTED]);
+    assert_int_equal(pair->a.reports[PEER_UNREACHABLE], 0);
+    pair_free(pair);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_lost_heartbeats_lose_no_appends),
         cmocka_unit_test(test_streams),
         cmocka_unit_test(test_many_messages),
         cmocka_unit_test(test_one_direction),

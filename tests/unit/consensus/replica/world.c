@@ -259,9 +259,11 @@ void world_kill(struct world *w, unsigned at)
     n->frozen = false;
     for (unsigned i = 0; i < w->count; i++) {
         struct node *o = &w->nodes[i];
-        if (o->running)
-            replica_peer_report(o->replica, n->id, PEER_INACTIVE, (struct cluster_version){0, 0},
-                                w->now_ms);
+        if (!o->running)
+            continue;
+        const struct cluster_version none = {0};
+        replica_peer_report(o->replica, n->id, PEER_INACTIVE, none, w->now_ms);
+        replica_peer_report(o->replica, n->id, PEER_UNREACHABLE, none, w->now_ms);
     }
 }
 
