@@ -349,9 +349,14 @@ const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq)
     return gap ? tombstones_find(gap->tombstones, seq) : NULL;
 }
 
+bool tail_is_filling(const struct tail *self)
+{
+    return atomic_load_explicit(&self->is_filling, memory_order_relaxed);
+}
+
 bool tail_can_wait(const struct tail *self, uint64_t seq)
 {
-    return gap_at(self, seq) && !atomic_load_explicit(&self->is_filling, memory_order_relaxed);
+    return gap_at(self, seq) && !tail_is_filling(self);
 }
 
 uint64_t tail_first(const struct tail *self)

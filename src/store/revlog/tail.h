@@ -52,6 +52,8 @@ void tail_shed(struct tail *self);
 
 /* NULL where seq was trimmed (then the revision log has it) or is not there yet. */
 const struct mvcc_record *tail_find(const struct tail *self, uint64_t seq);
+/* Whether it was a quarter full at the last tail_shed. Writes are slowed from there on. */
+bool tail_is_filling(const struct tail *self);
 /* Whether seq belongs to a mass deletion behind which little had queued at the last tail_shed. No
  * writer is then about to wait for its tombstones. */
 bool tail_can_wait(const struct tail *self, uint64_t seq);

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define RETRY_NS (UINT64_C(200) * 1000 * 1000)
 /* Once the spares are used up, segments are this part of their size, to leave room for cleaning. */
@@ -14,6 +15,8 @@
  * With a single one, a snapshot's reads would leave it less of the disk than the log gets. */
 #define DEEPEN_PIECES    8
 #define EXTRA_PIECES_MAX 3
+/* A longer segment takes at most this part of the free disk space. */
+#define FREE_ROOM_PART 64
 
 void store_conf_state_set(struct mvcc_frame *frame, const struct mvcc_frame *from)
 {
@@ -169,6 +172,18 @@ void store_frame_again(struct storage_store *self)
         (void)!err_ok(planned_write(self)); /* without it the next start reads a little more */
 }
 
+/* A segment costs five syncs in turn. If those are slow, the store falls behind the log, and then
+ * writes longer segments. Half of one fits into the spares, so a full disk can still clean it.
+ * Returns 0 if the usual size will do. */
+static uint64_t longer_segment_bytes(const struct storage_store *self)
+{
+    uint64_t bytes = MIN(store_segment_bytes(self) * STORE_SPARES * 2, SEGMENT_BYTES_LARGE);
+    uint64_t free_bytes = 0;
+    if (!self->disk_full && self->tail && tail_is_filling(self->tail))
+        (void)io_free_room(self->fs, self->dir, &free_bytes).code;
+    return bytes <= free_bytes / FREE_ROOM_PART ? bytes : 0;
+}
+
 /* Makes the next segment: header and frame in it and synced, then its name. */
 static err open_next(struct storage_store *self, size_t room, const struct mvcc_frame *frame)
 {
@@ -188,7 +203,9 @@ static err open_next(struct storage_store *self, size_t room, const struct mvcc_
     char tmp[STORE_FILE_NAME_BYTES], seg[SEGMENT_NAME_BYTES];
     segment_name_print(&name, ".seg", seg);
     struct io_bulk bulk = {0};
-    TRY(room_take(self, need, bytes, tmp, &bytes, &bulk.file));
+    uint64_t longer = longer_segment_bytes(self);
+    if (longer <= bytes || !err_ok(room_take(self, longer, longer, tmp, &bytes, &bulk.file)))
+        TRY(room_take(self, need, bytes, tmp, &bytes, &bulk.file));
     void *address;
     err e = io_map(self->fs, bulk.file, IO_MAP_READ | IO_MAP_RANDOM, 0, bytes, &address);
     if (!err_ok(e))

@@ -45,7 +45,8 @@ static uint64_t fast_clock(void *ctx)
 static void live(struct fixture *fixture)
 {
     for (int i = 0; i < 6; i++) {
-        fixture_changes(fixture, 60);
+        fixture_changes(fixture, fixture->tail_bytes_max && i % 2 ? 240 : 60);
+        tail_shed(fixture->tail);
         struct mvcc_frame frame = fixture_frame(fixture);
         storage_store_flush(fixture->store, &frame);
         storage_store_sync(fixture->store);
@@ -114,11 +115,12 @@ static enum disk_fault die_here(void *ctx, const char *call, const char *name, b
 }
 
 /* lives: how many go before, so that there is something to clean and to check. */
-static void die_at_every_call(unsigned lives)
+static void die_at_every_call(unsigned lives, size_t tail_bytes_max)
 {
     struct deaths deaths = {0};
     deaths.disk = disk_new(&(struct disk_hooks){.ctx = &deaths, .before = die_here}, 1);
     struct fixture *fixture = fixture_with_checkpoints(deaths.disk);
+    fixture->tail_bytes_max = tail_bytes_max;
     fixture_open(fixture);
     for (unsigned i = 0; i < lives; i++)
         live(fixture);
@@ -138,12 +140,12 @@ static void die_at_every_call(unsigned lives)
 
 static void dies_at_every_call_of_a_first_life(void **state)
 {
-    die_at_every_call(0);
+    die_at_every_call(0, 0);
 }
 
 static void dies_at_every_call_of_a_later_life(void **state)
 {
-    die_at_every_call(4);
+    die_at_every_call(4, 0);
 }
 
 /* The start removes several segments, and must never leave a gap among them. */
@@ -386,9 +388,63 @@ static void a_lost_file_is_refused(void **state)
     fixture_free(fixture, disk);
 }
 
+static void dies_at_every_call_while_it_is_behind(void **state)
+{
+    die_at_every_call(1, 80000);
+}
+
+static struct fixture *fixture_behind(struct disk *disk, size_t tail_bytes_max)
+{
+    struct fixture *fixture = fixture_on(disk, 32 << 10);
+    fixture->config.now_ns = fast_clock;
+    fixture->tail_bytes_max = tail_bytes_max;
+    fixture_open(fixture);
+    fixture_changes(fixture, 5000);
+    tail_shed(fixture->tail);
+    storage_store_sync(fixture->store);
+    fixture_flush(fixture);
+    return fixture;
+}
+
+static unsigned segments_after_burst(size_t tail_bytes_max, uint64_t disk_bytes)
+{
+    struct disk *disk = disk_new(&no_hooks, 1);
+    disk_set_room(disk, disk_bytes);
+    struct fixture *fixture = fixture_behind(disk, tail_bytes_max);
+    unsigned count = fixture_file_count(fixture, ".seg");
+    fixture_free(fixture, disk);
+    return count;
+}
+
+/* Except on a tight disk. */
+static void a_store_that_is_behind_seals_fewer_segments(void **state)
+{
+    unsigned usual = segments_after_burst(0, 0);
+    assert_in_range(segments_after_burst(1 << 20, 0), usual / 4, usual / 4 + 1);
+    assert_int_equal(segments_after_burst(1 << 20, 4 << 20), usual);
+}
+
+/* The compaction leaves about a third of the first segment, which needs both spares. */
+static void a_full_disk_cleans_longer_segments(void **state)
+{
+    struct disk *disk = disk_new(&no_hooks, 1);
+    struct fixture *fixture = fixture_behind(disk, 1 << 20);
+    fixture_run(fixture, true);
+    disk_set_room(disk, disk_used(disk));
+    fixture_sweep(fixture, revlog_table(fixture->log)->segments[0]->name.last * 4 / 5);
+    for (unsigned retries = 0; retries < 10; retries++)
+        fixture_run(fixture, true);
+    assert_in_range(revlog_table(fixture->log)->segments[0]->end, 32 << 10, 64 << 10);
+    fixture_assert_log(fixture, fixture->model.seq);
+    fixture_free(fixture, disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(dies_at_every_call_while_it_is_behind),
+        cmocka_unit_test(a_store_that_is_behind_seals_fewer_segments),
+        cmocka_unit_test(a_full_disk_cleans_longer_segments),
         cmocka_unit_test(dies_at_every_call_of_a_first_life),
         cmocka_unit_test(dies_at_every_call_of_a_later_life),
         cmocka_unit_test(a_full_disk_is_no_failure),

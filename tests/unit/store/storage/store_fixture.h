@@ -47,6 +47,7 @@ struct fixture {
     struct epoch epoch;
     struct mailbox completions;
     struct tail *tail;
+    size_t tail_bytes_max; /* 0: the usual */
     struct revlog *log;
     struct storage_store *store;
     struct storage_store_config config;
@@ -282,7 +283,7 @@ static inline err fixture_try_open(struct fixture *self, struct revlog_fault *fa
 static inline void fixture_loaded(struct fixture *self)
 {
     self->log = self->recovery.log;
-    struct tail_limits limits = {.keep_bytes = 1};
+    struct tail_limits limits = {.keep_bytes = 1, .max_bytes = self->tail_bytes_max};
     self->tail = tail_new(&self->epoch, self->recovery.frame.seq, &limits);
     storage_store_loaded(self->store, self->tail);
 }
