@@ -36,12 +36,17 @@ enum mvcc_target {
     MVCC_TARGET_VALUE
 };
 
-/* The memory that sorted walks share. One walk may always exceed it, so that they cannot all wait
- * for each other. A walk of a few keys does not count. Thread: any. */
-struct mvcc_range_room {
-    pthread_mutex_t lock;
+/* One walk may always exceed a pool, so that they cannot all wait for each other. */
+struct mvcc_range_pool {
     size_t used_bytes, max_bytes;
     struct list line; /* the walks that have found it full; the first one exceeds it */
+};
+
+/* The memory that sorted walks share. Small walks have their own part, or they would wait for
+ * seconds behind one client's large ones. A walk of a few keys does not count. Thread: any. */
+struct mvcc_range_room {
+    pthread_mutex_t lock;
+    struct mvcc_range_pool small, large;
 };
 
 void mvcc_range_room_init(struct mvcc_range_room *self, size_t max_bytes);

@@ -18,6 +18,9 @@
 
 #define REFS_FIRST 64U
 #define RUNS       33
+/* Small walks get this part of the memory. A walk is small if so many like it fit there. */
+#define SMALL_PART  8
+#define SMALL_WALKS 4
 /* What counts as one key of the budget: steps that compare numbers, and bytes of values. */
 #define STEPS_PER_KEY 8
 #define BYTES_PER_KEY 2048
@@ -38,7 +41,8 @@ struct sort_run {
 };
 
 struct range_sort {
-    struct list in_line; /* mvcc_range_room.line, if is_in_line */
+    struct mvcc_range_pool *pool; /* NULL until it needs one */
+    struct list in_line;          /* pool->line, if is_in_line */
     bool is_in_line;
     size_t room_bytes;
     struct sort_ref *refs; /* the first is not used */
@@ -228,27 +232,43 @@ static err sort_settle(struct mvcc_range *self, const struct mvcc_view *view, un
 
 void mvcc_range_room_init(struct mvcc_range_room *self, size_t max_bytes)
 {
-    *self = (struct mvcc_range_room){.lock = PTHREAD_MUTEX_INITIALIZER, .max_bytes = max_bytes};
-    list_init(&self->line);
+    *self = (struct mvcc_range_room){.lock = PTHREAD_MUTEX_INITIALIZER,
+                                     .small.max_bytes = max_bytes / SMALL_PART,
+                                     .large.max_bytes = max_bytes - max_bytes / SMALL_PART};
+    list_init(&self->small.line);
+    list_init(&self->large.line);
+}
+
+/* For an older revision, the view's count is only a guess. Either pool bounds the memory. */
+static struct mvcc_range_pool *pool_for(const struct mvcc_range *self, const struct mvcc_view *view)
+{
+    struct mvcc_range_room *room = self->options.room;
+    uint64_t keys_max = room->small.max_bytes / SMALL_WALKS / sizeof(struct sort_ref);
+    bool is_small = (self->options.limit > 0 && (uint64_t)self->options.limit <= keys_max) ||
+                    mvcc_root_count(view->root, &self->options.span) <= keys_max;
+    return is_small ? &room->small : &room->large;
 }
 
 /* One range may always exceed the shared memory. The others keep theirs and wait until it is
  * done. */
-static bool room_take(struct mvcc_range *self, size_t bytes)
+static bool room_take(struct mvcc_range *self, const struct mvcc_view *view, size_t bytes)
 {
     struct mvcc_range_room *room = self->options.room;
     struct range_sort *sort = self->sort;
     if (!room || sort->cap == 0)
         return true;
+    if (!sort->pool)
+        sort->pool = pool_for(self, view);
+    struct mvcc_range_pool *pool = sort->pool;
     pthread_mutex_lock(&room->lock);
-    bool fits = room->used_bytes + bytes <= room->max_bytes;
+    bool fits = pool->used_bytes + bytes <= pool->max_bytes;
     if (!fits && !sort->is_in_line) {
         sort->is_in_line = true;
-        list_push(&room->line, &sort->in_line);
+        list_push(&pool->line, &sort->in_line);
     }
-    bool may_take = fits || room->line.next == &sort->in_line;
+    bool may_take = fits || pool->line.next == &sort->in_line;
     if (may_take) {
-        room->used_bytes += bytes;
+        pool->used_bytes += bytes;
         sort->room_bytes += bytes;
     }
     pthread_mutex_unlock(&room->lock);
@@ -257,12 +277,12 @@ static bool room_take(struct mvcc_range *self, size_t bytes)
     return may_take;
 }
 
-static bool sort_grow(struct mvcc_range *self)
+static bool sort_grow(struct mvcc_range *self, const struct mvcc_view *view)
 {
     struct range_sort *sort = self->sort;
     CHECK(sort->cap <= UINT32_MAX / 2);
     uint32_t cap = sort->cap ? sort->cap * 2 : REFS_FIRST;
-    if (!room_take(self, (cap - sort->cap) * sizeof(sort->refs[0])))
+    if (!room_take(self, view, (cap - sort->cap) * sizeof(sort->refs[0])))
         return false;
     sort->refs = reallocarray(sort->refs, cap, sizeof(sort->refs[0]));
     CHECK(sort->refs);
@@ -278,7 +298,7 @@ err range_sort_prepare(struct mvcc_range *self, const struct mvcc_view *view, un
     struct range_sort *sort = self->sort;
     TRY(sort_settle(self, view, budget, ret_ready));
     if (*ret_ready && !sort->free && sort->used >= sort->cap)
-        *ret_ready = sort_grow(self);
+        *ret_ready = sort_grow(self, view);
     if (!*ret_ready)
         *budget = 0;
     return OK;
@@ -385,9 +405,9 @@ void range_sort_done(struct mvcc_range *self)
     struct mvcc_range_room *room = self->options.room;
     if (!sort)
         return;
-    if (sort->room_bytes || sort->is_in_line) {
+    if (sort->pool) {
         pthread_mutex_lock(&room->lock);
-        room->used_bytes -= sort->room_bytes;
+        sort->pool->used_bytes -= sort->room_bytes;
         if (sort->is_in_line)
             list_remove(&sort->in_line);
         pthread_mutex_unlock(&room->lock);

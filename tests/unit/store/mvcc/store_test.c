@@ -719,7 +719,7 @@ static void test_sorted_ranges_share_their_room(void **state)
     mvcc_range_done(first);
     assert_true(sorted_run(&rig, second, 1000));
     mvcc_range_done(second);
-    assert_int_equal(room.used_bytes, 0);
+    assert_int_equal(room.small.used_bytes + room.large.used_bytes, 0);
     rig_done(&rig);
 }
 
@@ -762,9 +762,41 @@ static void test_large_values_are_checked_in_pieces(void **state)
     rig_done(&rig);
 }
 
+static void test_small_sorts_pass_large_ones(void **state)
+{
+    enum { LARGE = 100 };
+    struct rig rig;
+    rig_init(&rig, 65536);
+    for (unsigned i = 0; i < 1000; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "k%03u", i);
+        rig_put(&rig, key, "v");
+    }
+    rig_publish(&rig);
+    struct mvcc_range_room room;
+    mvcc_range_room_init(&room, 100000);
+    struct mvcc_range large[LARGE], small;
+    for (unsigned i = 0; i < LARGE; i++) {
+        sorted_begin(&rig, &large[i], &room);
+        assert_false(sorted_run(&rig, &large[i], 100) && i == LARGE - 1);
+    }
+    struct mvcc_range_options few_keys = large[0].options, limited = large[0].options;
+    few_keys.span = mvcc_span_of(BYTES_LIT("k1"), BYTES_LIT("k2"));
+    limited.limit = 100;
+    for (unsigned i = 0; i < 2; i++) {
+        mvcc_range_init(&small, i ? &limited : &few_keys, large[0].seq);
+        assert_true(sorted_run(&rig, &small, 1000));
+        mvcc_range_done(&small);
+    }
+    for (unsigned i = 0; i < LARGE; i++)
+        mvcc_range_done(&large[i]);
+    rig_done(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_small_sorts_pass_large_ones),
         cmocka_unit_test(test_revisions_and_versions),
         cmocka_unit_test(test_ignore_value_and_lease),
         cmocka_unit_test(test_changes_within_a_txn),
