@@ -30,6 +30,9 @@
 
 /* The part of the memory limit for slow uploads that are set aside. */
 #define ASIDE_PARTS 8
+/* A distant client's upload holds its memory for a round trip or more, so several must fit at once.
+ * In a small container, up to half of that part goes to this floor. */
+#define LARGE_BYTES_MIN (8 * MIB)
 
 /* Parts of the memory limit for each client that does not read: 16 KiB and 4 KiB of 256 MiB. */
 #define SOCKET_UNSENT_PARTS 16384
@@ -85,6 +88,9 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
 {
     CHECK(front_count > 0);
     uint64_t room = room_in(memory_bytes);
+    size_t large_part = part_of(LARGE_BYTES_FULL, room, 1);
+    size_t aside_part = MIN(memory_bytes / ASIDE_PARTS, LARGE_BYTES_FULL);
+    size_t large_bytes = MAX(large_part, MIN(LARGE_BYTES_MIN, aside_part / 2));
     *self = (struct bounds){
         .front_count = front_count,
         .requests.max_bytes = part_of(REQUEST_BYTES_FULL, room, 1),
@@ -93,8 +99,8 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .waiting.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
         .lease_items.max_bytes = LEASE_ASKS_MAX * BOUND_ITEM_BYTES,
         .large.lock = PTHREAD_MUTEX_INITIALIZER,
-        .large.max_bytes = part_of(LARGE_BYTES_FULL, room, 1),
-        .large.aside_bytes_max = MIN(memory_bytes / ASIDE_PARTS, LARGE_BYTES_FULL),
+        .large.max_bytes = large_bytes,
+        .large.aside_bytes_max = large_part + aside_part - large_bytes,
         .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
         .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
         .posted.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),

@@ -4,6 +4,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
@@ -14,8 +15,11 @@ static uint64_t sum_of_bounds(unsigned fronts, uint64_t memory_bytes)
     struct bounds b;
     bounds_init(&b, fronts, memory_bytes);
     assert_true(b.conn_request_bytes > 0 && b.conn_request_bytes < b.requests.max_bytes);
+    /* Uploads get an eighth of the memory besides. */
+    uint64_t large_bytes =
+        b.large.max_bytes + b.large.aside_bytes_max - MIN(memory_bytes / 8, 64 * MIB);
     return b.resting.max_bytes + b.unsent.max_bytes + b.arriving.max_bytes + b.bodies.max_bytes +
-           b.requests.max_bytes + b.waiting.max_bytes + b.large.max_bytes + b.sort_bytes;
+           b.requests.max_bytes + b.waiting.max_bytes + large_bytes + b.sort_bytes;
 }
 
 static void more_fronts_get_no_more_memory(void **state)
@@ -85,9 +89,17 @@ static void a_slot_can_be_used_for_ever(void **state)
     assert_int_equal(token_next_generation(UINT32_MAX - 1), UINT32_MAX);
 }
 
+static void several_of_the_largest_uploads_fit_a_small_container(void **state)
+{
+    struct bounds b;
+    bounds_init(&b, 6, 128 * MIB);
+    assert_true(b.large.max_bytes >= 5 * (3 * MIB / 2));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(several_of_the_largest_uploads_fit_a_small_container),
         cmocka_unit_test(more_fronts_get_no_more_memory),
         cmocka_unit_test(clients_get_half_of_a_containers_memory),
         cmocka_unit_test(many_fronts_fit_a_container_too),
