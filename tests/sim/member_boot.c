@@ -4,6 +4,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "datadir/startup.h"
+#include "flow/write.h"
 #include "histories.h"
 #include "losses.h"
 #include "raft/borrowed.h"
@@ -249,6 +250,13 @@ static void plan_settings(const struct node *self, struct life_settings *setting
         upkeep_configure(self, settings);
 }
 
+/* The network has no queues. So each link just seems full for one second in three. */
+static size_t unsent_bytes(void *ctx, uint64_t to, enum raft_message_type type)
+{
+    const struct node *self = ctx;
+    return (self->sim->now_us / SECOND + to) % 3 == 0 ? FLOW_UNSENT_BYTES : 0;
+}
+
 static err make_replica(struct node *self, struct life *life)
 {
     struct replica_config replica = life->settings.replica;
@@ -259,6 +267,7 @@ static err make_replica(struct node *self, struct life *life)
     replica.epoch = &life->epoch;
     replica.trace = self->sim->options.verbose ? raft_trace : NULL;
     replica.trace_ctx = self;
+    replica.send_queues = (struct replica_send_queues){unsent_bytes, self};
     replica.apply_reader = cold_reader_init(&life->cold[COLD_APPLY], self);
     replica.sweep_reader = cold_reader_init(&life->cold[COLD_SWEEP], self);
     if (losses_wants_vote(self))

@@ -1,5 +1,5 @@
 /* How many bytes of one member's writes may be in flight: sent, and not yet answered. Every later
- * write and linearizable read queues behind them. docs/internals/consensus.md argues the rule.
+ * write and linearizable read queues behind them. docs/internals/overload.md argues the rule.
  * Thread: one at a time.  Owns: nothing.  A zeroed window has its full size. */
 #pragma once
 

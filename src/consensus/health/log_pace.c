@@ -9,8 +9,6 @@ enum {
     HICCUP_MEMORY_MS = 3600 * 1000,
     STAYS_SLOW_MS = 5000,
     STAYS_SLOW_APPENDS = 10, /* two unlucky writes of an idle member prove nothing */
-    SMALL_SYNC_BYTES = 256 << 10,
-    SAMPLE_MS = 10000, /* a stall of some seconds must not give both samples */
 };
 
 /* Of the sync under way. An append may wait for two: that one, and its own. */
@@ -23,8 +21,8 @@ static uint64_t measure_ms(struct log_pace *self, uint64_t oldest_ms, uint64_t n
     return silent_ms;
 }
 
-void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t waiting_bytes,
-                       uint64_t election_ms, uint64_t now_ms)
+void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t election_ms,
+                       uint64_t now_ms)
 {
     self->sync_ms = self->sync_ms * 3 / 4;
     uint64_t took_ms = measure_ms(self, oldest_ms, now_ms);
@@ -34,18 +32,11 @@ void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t waiti
     else if (took_ms > election_ms / 2)
         self->patient_until_ms = MAX(self->patient_until_ms, now_ms + patience_ms);
     self->answered_ms = now_ms;
-    if (waiting_bytes <= SMALL_SYNC_BYTES && now_ms >= self->next_sample_ms) {
-        self->next_sample_ms = now_ms + SAMPLE_MS;
-        self->least_sync_ms = MAX(self->least_sync_ms, MIN(self->small_sync_ms, took_ms));
-        self->small_sync_ms = MAX(self->small_sync_ms, took_ms);
-    }
 }
 
 void log_pace_synced(struct log_pace *self, uint64_t issued_ms, uint64_t now_ms)
 {
     uint64_t latency_ms = MAX(now_ms, issued_ms) - issued_ms;
-    self->least_sync_ms = MIN(self->least_sync_ms, latency_ms);
-    self->small_sync_ms = MIN(self->small_sync_ms, latency_ms);
     if (latency_ms <= LOG_PACE_SLOW_MS)
         self->slow_count = 0;
     else if (self->slow_count++ == 0)

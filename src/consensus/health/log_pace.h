@@ -12,12 +12,6 @@
 /* Begins as zeros. */
 struct log_pace {
     uint64_t sync_ms; /* the longest of the last few syncs, the one under way included */
-    /* What a sync takes however little it writes. Two small syncs 10 s apart raise it, and any
-     * append lowers it. So it follows neither a stall nor the batches on a disk of little
-     * throughput. */
-    uint64_t least_sync_ms;
-    uint64_t small_sync_ms; /* the same, but one small sync raises it */
-    uint64_t next_sample_ms;
     uint64_t answered_ms;
     uint64_t patient_until_ms;          /* it has been slow, so a sync may take longer until then */
     uint64_t slow_count, slow_since_ms; /* of the slow appends since the last fast one */
@@ -27,9 +21,9 @@ struct log_pace {
     bool is_overdue; /* an append has waited so long that calls would miss their usual deadlines */
 };
 
-/* The oldest append is one of those that were answered. waiting_bytes includes them. */
-void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t waiting_bytes,
-                       uint64_t election_ms, uint64_t now_ms);
+/* The oldest append is one of those that were answered. */
+void log_pace_answered(struct log_pace *self, uint64_t oldest_ms, uint64_t election_ms,
+                       uint64_t now_ms);
 void log_pace_synced(struct log_pace *self, uint64_t issued_ms, uint64_t now_ms);
 void log_pace_tick(struct log_pace *self, uint64_t oldest_ms, uint64_t election_ms,
                    uint64_t now_ms);

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "flow/write.h"
 
 #include <stdlib.h>
 
@@ -222,6 +223,8 @@ struct peer_conn *peer_conn_accept(struct peer_conn_net *net, int fd, struct tls
         free(self);
         return NULL;
     }
+    /* Streams are sent on accepted connections. Flow control cannot see a queue in the kernel. */
+    io_socket_limit_unsent(&self->socket, FLOW_UNSENT_BYTES);
     self->writable = true;
     self->state = PEER_CONN_OPEN;
     rpc_pool_set_now(net->pool, io_loop_now_ms(net->loop));

@@ -231,6 +231,8 @@ void peers_set_members(struct peers *self, const struct membership *members);
 /* Encodes and writes what a pass sends; the messages are borrowed during the call. What a socket
  * does not take now stays queued within the bounds. */
 void peers_send(struct peers *self, const struct raft_message *messages, size_t count);
+/* For replica_send_queues. The loop runs another pass when a queue has drained. */
+size_t peers_unsent_bytes(struct peers *self, uint64_t to, enum raft_message_type type);
 
 /* Probes every peer now, except those that have yet to answer the last probe. */
 void peers_probe(struct peers *self);

@@ -20,18 +20,31 @@ static void drop(struct peer *self, struct stream_out *out)
                                                     .way = way});
 }
 
+/* NULL: it is posted. */
+static struct stream_out *stream_for(struct peer *self, enum raft_message_type type)
+{
+    struct stream_out *append = &self->out[PEER_WAY_APPEND];
+    struct stream_out *other = &self->out[PEER_WAY_MESSAGE];
+    if (self->is_remote)
+        return NULL;
+    if (type == RAFT_MSG_APP && stream_out_is_open(append))
+        return append;
+    return stream_out_is_open(other) ? other : NULL;
+}
+
+size_t peers_unsent_bytes(struct peers *self, uint64_t to, enum raft_message_type type)
+{
+    struct peer *peer = peers_find_any(self, to);
+    if (!peer)
+        return 0;
+    const struct stream_out *out = stream_for(peer, type);
+    return out ? out->queued_bytes : peer->post_bytes;
+}
+
 static void send_one(struct peer *self, const struct raft_message *message)
 {
     CHECK(message->type != RAFT_MSG_SNAP); /* peers_send_snapshot */
-    struct stream_out *out = NULL;
-    if (!self->is_remote) {
-        struct stream_out *append = &self->out[PEER_WAY_APPEND];
-        struct stream_out *other = &self->out[PEER_WAY_MESSAGE];
-        if (message->type == RAFT_MSG_APP && stream_out_is_open(append))
-            out = append;
-        else if (stream_out_is_open(other))
-            out = other;
-    }
+    struct stream_out *out = stream_for(self, message->type);
     if (out ? stream_out_put(out, message) : pipeline_put(self, message))
         statistics_note_message(APPENDS_SENT, message, io_loop_now_ms(self->peers->loop));
     else

@@ -7,6 +7,7 @@
 #include "peer/peers_internal.h"
 
 #include "base/check.h"
+#include "flow/write.h"
 
 #include <stdlib.h>
 
@@ -39,6 +40,8 @@ static void frame_release(void *ctx)
 {
     struct out_frame *self = ctx;
     if (self->stream) {
+        if (self->stream->queued_bytes >= FLOW_UNSENT_BYTES) /* writes may wait for this */
+            io_loop_wake(self->stream->peer->peers->loop);
         self->stream->queued_messages -= self->messages;
         self->stream->queued_bytes -= self->len;
     }

@@ -106,6 +106,12 @@ static bool is_left_out(const struct raft *self, const struct raft_progress *pee
     return peer->no_room && raft_quorum_has_room(self, false);
 }
 
+bool raft_peer_gets_entries(const struct raft *self, uint64_t peer)
+{
+    const struct raft_progress *progress = raft_tracker_peek(&self->tracker, peer);
+    return progress && progress->state == RAFT_REPLICATE && !is_left_out(self, progress);
+}
+
 static bool next_is_withheld(const struct raft *self, const struct raft_progress *peer)
 {
     return (peer->next == 1 && self->first_entry_withheld) ||

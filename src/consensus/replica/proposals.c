@@ -23,6 +23,11 @@
 #include "state/request.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
+
+/* Stands in for the deadline of a held write that has none. Imports often set none, but a flood of
+ * such writes must still be refused. */
+#define HELD_MS_MAX 30000
 
 static struct metric refusals = {
     .name = "coracle_overload_refused_writes_total",
@@ -34,13 +39,22 @@ void proposals_register_metrics(void)
     metric_register(&refusals);
 }
 
-/* A write that has waited for credit gets it just when the writes before it are being applied. That
- * backlog does not count, or the rest of every large burst would be refused. */
+static void time_backlog(struct replica *self)
+{
+    if (self->applied_index < self->proposals.timed_index)
+        return;
+    self->proposals.timed_index = raft_commit(self->raft);
+    self->proposals.timed_since_ms = self->now_ms;
+}
+
+/* etcd goes by the count alone. But our commit index advances during our own sync, so one slow sync
+ * can leave thousands of entries unapplied. */
 static bool backlog_refuses(const struct replica *self, const struct replica_proposal *proposal)
 {
+    if (self->applied_index >= self->proposals.timed_index ||
+        self->now_ms < self->proposals.timed_since_ms + FLOW_BURST_MS)
+        return false;
     uint64_t backlog = raft_commit(self->raft) - self->applied_index;
-    if (proposal->has_waited && proposal->arrival_backlog < backlog)
-        backlog = proposal->arrival_backlog;
     uint64_t max = self->settings.backlog_max + self->leases.revoke_count; /* not the clients' */
     bool has_priority =
         self->settings.revoke_has_priority && request_is_lease_revoke(proposal->data);
@@ -135,6 +149,9 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
         p->until_swept = from->until_swept;
         if (from->deadline_ms && from->deadline_ms < p->write.due_ms)
             p->write.due_ms = from->deadline_ms;
+        bool has_deadline = from->deadline_ms && from->deadline_ms != UINT64_MAX;
+        p->write.held_due_ms =
+            has_deadline ? from->deadline_ms : MAX(now_ms + HELD_MS_MAX, p->write.due_ms);
         p->write.is_own = !has_caller(p);
         p->write.sender = from->connection;
         p->write.crowds = from->crowds;
@@ -211,10 +228,24 @@ static uint64_t time_until_ms(const struct replica *self, uint64_t end_ms)
     return end_ms > self->now_ms ? end_ms - self->now_ms : 1;
 }
 
+/* The timeout of such a write begins when it is sent. */
+static bool awaits_turn(const struct pending *p)
+{
+    return p->write.was_held && !p->sent_term;
+}
+
+static void restart_timeout(struct replica *self, struct pending *p)
+{
+    p->start_ms = self->now_ms;
+    list_remove(&p->by_age);
+    list_push(&self->proposals.aging, &p->by_age);
+}
+
 /* A forwarded proposal expires a little before its timeout here, to leave time for the commit. */
 static uint64_t expiry_ms(const struct replica *self, const struct pending *p)
 {
-    return p->start_ms + request_timeout_ms(self) - election_ms(self) / 2;
+    uint64_t start_ms = awaits_turn(p) ? self->now_ms : p->start_ms;
+    return start_ms + request_timeout_ms(self) - election_ms(self) / 2;
 }
 
 static struct raft_message message_of(const struct replica *self, const struct pending *oldest,
@@ -227,6 +258,12 @@ static struct raft_message message_of(const struct replica *self, const struct p
 
 static void mark_sent(struct replica *self, struct pending *p, bool is_bound)
 {
+    if (awaits_turn(p)) {
+        restart_timeout(self, p);
+        p->write.arrived_ms = self->now_ms;
+        p->write.due_ms = MIN(p->write.held_due_ms, self->now_ms + request_timeout_ms(self));
+    }
+    p->write.held_due_ms = 0;
     p->sent_term = raft_term(self->raft);
     p->sent_to = raft_leader(self->raft);
     list_remove(&p->by_stage);
@@ -333,7 +370,7 @@ static bool send_entries(struct replica *self, struct pending *p)
     size_t n = 0;
     size_t bytes = 0;
     do {
-        oldest = p->start_ms < oldest->start_ms ? p : oldest;
+        oldest = expiry_ms(self, p) < expiry_ms(self, oldest) ? p : oldest;
         bytes += p->data.len;
         entries[n++] = entry_of(self, p);
         flow_sent(&self->proposals.flow, &p->write, self->now_ms);
@@ -381,8 +418,44 @@ static bool awaits_cancellations(struct replica *self)
     return proposals->resume_ms != 0;
 }
 
+/* To the follower that completes a quorum, so a slow minority holds nothing back. While too few
+ * followers get entries, the link counts as full. */
+static size_t quorum_unsent_bytes(const struct replica *self)
+{
+    const struct replica_send_queues *queues = &self->settings.send_queues;
+    const struct raft_id_set *voters = &raft_conf(self->raft)->voters;
+    size_t sorted[RAFT_MEMBERS_MAX], count = 0;
+    for (uint32_t i = 0; i < voters->count; i++) {
+        uint64_t id = voters->ids[i];
+        if (id == self->member_id || !raft_peer_gets_entries(self->raft, id))
+            continue;
+        size_t bytes = queues->unsent_bytes(queues->ctx, id, RAFT_MSG_APP), at = count++;
+        for (; at && sorted[at - 1] > bytes; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = bytes;
+    }
+    size_t needed = voters->count / 2; /* besides this member */
+    return needed && count >= needed ? sorted[needed - 1] : FLOW_UNSENT_BYTES;
+}
+
+static void note_link_backlog(struct replica *self)
+{
+    const struct replica_send_queues *queues = &self->settings.send_queues;
+    struct flow *flow = &self->proposals.flow;
+    bool leads = raft_role(self->raft) == RAFT_LEADER;
+    if (!queues->unsent_bytes || (leads && raft_conf(self->raft)->voters.count == 1))
+        flow_set_link_backlog(flow, FLOW_NO_LINK, 0);
+    else if (leads)
+        flow_set_link_backlog(flow, FLOW_TO_FOLLOWERS, quorum_unsent_bytes(self));
+    else
+        flow_set_link_backlog(
+            flow, FLOW_TO_LEADER,
+            queues->unsent_bytes(queues->ctx, raft_leader(self->raft), RAFT_MSG_PROP));
+}
+
 void proposals_send(struct replica *self)
 {
+    time_backlog(self);
     if (awaits_cancellations(self) || raft_leader(self->raft) == RAFT_NONE ||
         appends_are_many(self) || decline_holds_writes(self))
         return;
@@ -392,12 +465,26 @@ void proposals_send(struct replica *self)
     flow_set_store_backlog(&self->proposals.flow,
                            disk_is_full(self) ? 0 : tail_unwritten_bytes(self->tail),
                            tail_unwritten_bytes_max(self->tail) / 2);
+    note_link_backlog(self);
     flow_set_term(&self->proposals.flow, raft_term(self->raft));
     if (!relief_holds_writes(self))
         requeue(self, &self->proposals.roomless);
     struct pending *p;
     while (!disk_holds_writes(self) && (p = next_entry(self)) && send_entries(self, p))
         continue;
+}
+
+void proposals_appended(struct replica *self, const struct raft_entry *entries, size_t count)
+{
+    struct proposals *proposals = &self->proposals;
+    for (size_t i = 0; i < count && proposals->flow.away_bytes; i++) {
+        uint64_t id = request_header_id(entries[i].data);
+        struct pending *p = id ? map_get(&proposals->pending, id) : NULL;
+        if (!p)
+            continue;
+        flow_returned(&proposals->flow, &p->write);
+        proposals->has_new_room = flow_holds_any(&proposals->flow);
+    }
 }
 
 bool proposals_requeue_lost(struct replica *self)
@@ -544,19 +631,25 @@ void replica_told_removed(struct replica *self, uint64_t now_ms)
     }
 }
 
+/* A write waits for its turn only while others are answered. Else its caller had better try another
+ * member. */
+static bool waits_in_vain(const struct replica *self, const struct pending *p)
+{
+    uint64_t since_ms = MAX(p->write.arrived_ms, self->proposals.flow.answered_ms);
+    return awaits_turn(p) && self->now_ms >= since_ms + request_timeout_ms(self);
+}
+
 /* As in etcd, a change of members waits until its caller's deadline. Without a deadline it times
  * out, because the leader may have dropped it. It also times out once the entries of a later
  * leader have been applied without it. */
 static void time_out(struct replica *self, struct pending *p)
 {
     bool is_lost = p->sent_term && p->sent_term < self->applied_term;
-    if (p->kind == PENDING_ENTRY || is_lost || self->now_ms >= p->write.due_ms) {
+    bool may_wait = p->kind == PENDING_ENTRY ? awaits_turn(p) && !waits_in_vain(self, p) : !is_lost;
+    if (may_wait && self->now_ms < p->write.due_ms)
+        restart_timeout(self, p);
+    else
         fail(self, p, cause_of(self, p));
-        return;
-    }
-    p->start_ms = self->now_ms;
-    list_remove(&p->by_age);
-    list_push(&self->proposals.aging, &p->by_age);
 }
 
 void proposals_expire(struct replica *self)
@@ -572,8 +665,11 @@ void proposals_expire(struct replica *self)
     }
     fail_orphans(self);
     if (flow_holds_any(&self->proposals.flow)) {
-        LIST_FOREACH_SAFE (node, after, &self->proposals.aging)
-            (void)shed(self, LIST_ENTRY(node, struct pending, by_age));
+        LIST_FOREACH_SAFE (node, after, &self->proposals.aging) {
+            struct pending *p = LIST_ENTRY(node, struct pending, by_age);
+            if (!shed(self, p) && waits_in_vain(self, p))
+                fail(self, p, cause_of(self, p));
+        }
     }
     while (!list_empty(&self->proposals.aging)) {
         struct pending *p = LIST_ENTRY(self->proposals.aging.next, struct pending, by_age);

@@ -16,8 +16,8 @@ struct pending {
     struct flow_write write; /* from its due_ms on, the caller has given up */
     enum pending_kind kind;
     uint64_t request_id;
-    uint64_t token; /* TOKEN_NONE: no client waits for it */
-    uint64_t start_ms;
+    uint64_t token;     /* TOKEN_NONE: no client waits for it */
+    uint64_t start_ms;  /* of its timeout */
     uint64_t sent_term; /* in which raft was last given it; 0: never */
     uint64_t sent_to;   /* the leader then */
     bool needs_room;
@@ -44,7 +44,8 @@ struct proposals {
     struct list bound;          /* entries that enter a log in one and the same term, or never */
     struct list unbound;        /* the other entries that were sent */
     uint64_t resume_ms;         /* after a pause, none is sent before this time; 0: no pause */
-    uint64_t change_id, change_sent_ms; /* of the change of members that was sent last */
+    uint64_t change_id, change_sent_ms;   /* of the change of members that was sent last */
+    uint64_t timed_index, timed_since_ms; /* a commit whose wait for apply is being timed */
     unsigned pending_count, failed_count;
 };
 
@@ -52,6 +53,8 @@ void proposals_register_metrics(void);
 void proposals_init(struct replica *self);
 void proposals_free(struct replica *self);
 void proposals_send(struct replica *self);
+/* These entries enter this member's log. */
+void proposals_appended(struct replica *self, const struct raft_entry *entries, size_t count);
 /* Queues the proposals again that the applied entries show to be lost. True if there were any. */
 bool proposals_requeue_lost(struct replica *self);
 /* Answers those that raft was never given with ERR_DECLINED. */

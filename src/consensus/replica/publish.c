@@ -6,8 +6,6 @@
 
 #include <stdlib.h>
 
-#define SYNC_STEP_MS 100 /* coarse, so that a healthy disk causes no extra views */
-
 /* --- views ------------------------------------------------------------------------------- */
 
 static void view_free(struct epoch_item *item)
@@ -88,7 +86,6 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .disk_stalled = !disk_full && (self->judge.log.is_stalled || self->disk.store_stalled),
         .store_stalled = self->disk.store_stalled,
         .log_stalled = self->judge.log.is_stalled,
-        .log_sync_ms = self->judge.log.least_sync_ms / SYNC_STEP_MS * SYNC_STEP_MS,
         .disk_full = disk_full,
         .troubles = troubles_own(self),
         .files = self->renewal.files,
@@ -111,10 +108,9 @@ static bool view_equal(const struct replica_view *a, const struct replica_view *
            a->store_stalled == b->store_stalled && a->log_stalled == b->log_stalled &&
            a->disk_full == b->disk_full && a->files == b->files && a->troubles == b->troubles &&
            /* these can change alone, and would then never be published */
-           a->log_sync_ms == b->log_sync_ms && a->declines == b->declines &&
-           a->is_behind == b->is_behind && a->has_caught_up == b->has_caught_up &&
-           a->awaits_leader == b->awaits_leader && a->is_stranded == b->is_stranded &&
-           a->learner_places == b->learner_places &&
+           a->declines == b->declines && a->is_behind == b->is_behind &&
+           a->has_caught_up == b->has_caught_up && a->awaits_leader == b->awaits_leader &&
+           a->is_stranded == b->is_stranded && a->learner_places == b->learner_places &&
            a->versions.unreached_id == b->versions.unreached_id &&
            cluster_version_compare(a->versions.lowest, b->versions.lowest) == 0 &&
            a->reads_failed == b->reads_failed && a->reads_slow == b->reads_slow &&

@@ -120,6 +120,7 @@ static void take_config(struct replica *self, const struct replica_config *confi
     self->settings.lease_checkpoints = config->lease_checkpoints;
     self->settings.renewals_await_apply = config->renewals_await_apply;
     self->settings.compaction = config->compaction;
+    self->settings.send_queues = config->send_queues;
     self->settings.clock_ns = config->clock_ns;
     self->settings.apply_reader = config->apply_reader;
     self->settings.sweep_reader = config->sweep_reader;
@@ -303,8 +304,7 @@ void replica_log_done(struct replica *self, uint64_t batch, uint64_t now_ms)
 {
     self->now_ms = now_ms;
     CHECK(batch < self->appends.next_batch);
-    log_pace_answered(&self->judge.log, disk_oldest_append_ms(self), self->appends.bytes,
-                      election_ms(self), now_ms);
+    log_pace_answered(&self->judge.log, disk_oldest_append_ms(self), election_ms(self), now_ms);
     appends_done(self, batch);
 }
 
@@ -448,6 +448,7 @@ static void pass_ready(struct replica *self)
     for (size_t i = 0; i < ready.message_count; i++) {
         const struct raft_message *m = &ready.messages[i];
         if (m->type == RAFT_MSG_STORAGE_APPEND) {
+            proposals_appended(self, m->entries, m->entry_count);
             lease_asks_appended(self, m->entries, m->entry_count);
             appends_issue(self, m, ready.must_sync || sync);
             sync = false;

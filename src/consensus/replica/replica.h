@@ -78,6 +78,14 @@ struct replica_compaction {
     uint64_t keep_ms;    /* the history that this spares */
 };
 
+/* Large writes wait while the network does not take what was sent (flow/flow.h). A pass is due when
+ * a queue falls below FLOW_UNSENT_BYTES. */
+struct replica_send_queues {
+    /* The bytes behind which such a message to that member would queue. NULL: nothing queues. */
+    size_t (*unsent_bytes)(void *ctx, uint64_t to, enum raft_message_type type);
+    void *ctx;
+};
+
 struct replica_config {
     uint64_t member_id;
     uint64_t cluster_id;
@@ -112,12 +120,12 @@ struct replica_config {
     size_t log_cache_bytes_max; /* newest entries kept in memory; 0: 2 MiB */
     unsigned apply_ops_max;     /* a pass; 0: 512 */
     bool revoke_has_priority;   /* LeaseRevoke is accepted up to twice backlog_max */
-    unsigned backlog_max;       /* committed − applied beyond it: too many requests;
-                                 * 0: 5000 */
-    size_t flush_bytes;         /* a flush is asked for at this much; 0: 1 MiB */
-    unsigned flush_ms;          /* or this long after the first change; 0: 100 */
-    bool lease_checkpoints;     /* the leader notes what remains of long leases, for the next */
-    bool renewals_await_apply;  /* of all committed entries, not only of their lease's revoke */
+    unsigned backlog_max;      /* committed − applied beyond it, if 5 s behind: too many requests;
+                                * 0: 5000 */
+    size_t flush_bytes;        /* a flush is asked for at this much; 0: 1 MiB */
+    unsigned flush_ms;         /* or this long after the first change; 0: 100 */
+    bool lease_checkpoints;    /* the leader notes what remains of long leases, for the next */
+    bool renewals_await_apply; /* of all committed entries, not only of their lease's revoke */
     struct replica_compaction compaction; /* automatic; of zeros: none */
     uint64_t (*clock_ns)(void); /* for histograms of what applying takes, nothing else; NULL: none
                                  * are kept */
@@ -128,6 +136,7 @@ struct replica_config {
     struct state *state; /* becomes the replica's */
     struct tail *tail;   /* borrowed: the store's; apply pauses where it is full */
     struct log_cache_source log;
+    struct replica_send_queues send_queues;
     struct replica_start start;
     struct request_ids *ids; /* borrowed */
     struct epoch *epoch;     /* borrowed */
@@ -201,20 +210,19 @@ struct replica_proposal {
     uint64_t request_id; /* header.ID inside data; what the entry is known by */
     struct bytes data;   /* canonical InternalRaftRequest, inside blob */
     struct raft_blob *blob;
-    uint64_t deadline_ms; /* of its caller: it is not sent from then on; 0: none */
+    uint64_t deadline_ms; /* of its caller: it is not sent from then on; 0, UINT64_MAX: none */
     uint64_t connection;  /* any number that tells it from the others, with which it takes turns */
-    uint32_t arrival_backlog; /* if has_waited: entries committed but not applied when it arrived */
-    bool has_waited;          /* for credit */
-    bool crowds;              /* its connection has nearly used up its credit */
-    bool needs_room;          /* it waits while the quota is full (relief.h) */
-    bool until_swept;         /* a physical compaction: answered once it has finished, or has stood
-                               * still for the time below */
+    bool crowds;          /* its connection has nearly used up its credit */
+    bool needs_room;      /* it waits while the quota is full (relief.h) */
+    bool until_swept;     /* a physical compaction: answered once it has finished, or has stood
+                           * still for the time below */
 };
 /* Takes its own references. Each is answered by one REPLY_RESULT, unsent with
  * ERR_REQUEST_TOO_MANY_REQUESTS (overload) or ERR_DECLINED. Without a leader it waits here until
  * it is declined, or fails with ERR_CONTEXT_DEADLINE after 5 s + 2 election timeouts; once on its
  * way it fails after the same time with ERR_TIMEOUT, ERR_TIMEOUT_DUE_TO_LEADER_FAIL or
- * ERR_TIMEOUT_DUE_TO_CONNECTION_LOST. */
+ * ERR_TIMEOUT_DUE_TO_CONNECTION_LOST. If flow control holds it, that time begins when it is sent.
+ */
 void replica_propose(struct replica *self, const struct replica_proposal *proposals, size_t count,
                      uint64_t now_ms);
 struct replica_withdrawal {

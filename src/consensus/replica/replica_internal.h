@@ -53,6 +53,7 @@ struct replica_settings {
     unsigned backlog_max;
     bool revoke_has_priority;
     unsigned front_count;
+    struct replica_send_queues send_queues;
     size_t flush_bytes;
     unsigned flush_ms;
     unsigned snapshot_entries;

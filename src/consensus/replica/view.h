@@ -68,8 +68,7 @@ struct replica_view {
     bool is_published; /* its name and client URLs are in the applied membership */
     bool disk_stalled; /* one of the next two, although the disk has room */
     bool store_stalled;
-    bool log_stalled;     /* it has not answered for an election timeout or more */
-    uint64_t log_sync_ms; /* the least that a sync takes, rounded down to steps of 100 */
+    bool log_stalled; /* it has not answered for an election timeout or more */
     bool disk_full;
     unsigned troubles; /* this member's (health/trouble.h) */
     enum files_state files;

@@ -116,7 +116,7 @@ bool bounds_are_congested(const struct bounds *self);
 #define FRONTS_FEW 8
 
 /* As bounds.conn_request_bytes, but by number. */
-#define CONN_REQUESTS_MAX 4096 /* below the backlog at which writes are refused */
+#define CONN_REQUESTS_MAX 4096
 
 /* How long one stage may run before the loop moves on. */
 #define FRONT_SLICE_NS 1000000

@@ -54,6 +54,12 @@ static void core_send(void *ctx, const struct raft_message *messages, size_t cou
     peers_send(self->bridge.peers, messages, count);
 }
 
+static size_t unsent_bytes(void *ctx, uint64_t to, enum raft_message_type type)
+{
+    struct life *self = ctx;
+    return peers_unsent_bytes(self->bridge.peers, to, type);
+}
+
 static void core_probe_peers(void *ctx)
 {
     struct life *self = ctx;
@@ -136,6 +142,7 @@ static err make_replica(struct life *self)
     replica.ids = self->config.ids;
     replica.epoch = &self->epoch;
     replica.trace = raft_trace;
+    replica.send_queues = (struct replica_send_queues){unsent_bytes, self};
     replica.apply_reader = &self->apply_fetcher.reader;
     replica.sweep_reader = &self->sweep_fetcher.reader;
     return assembly_make_replica(&self->boot, &replica, &self->replica);

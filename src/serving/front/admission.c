@@ -4,17 +4,16 @@
  * request that waits for its client holds none: a call whose message has not arrived, an idle
  * stream, an answer that the client does not read. So credit always comes back without any client's
  * help, and stalled clients cannot block the calls that wait for it. */
-#include "flow/write.h"
 #include "front/front_internal.h"
 #include "rpc/open_body.h"
 #include "rpc/websocket.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 
-/* A message as small as a read's may pass the bound on bytes, or a few large writes would hold up
- * all reads. For that, one request is allowed for each SMALL_SHARE_BYTES of the bound. */
-#define SMALL_MESSAGE_BYTES 256
+/* A small message may pass the bound on bytes, or large writes that wait at the core would hold up
+ * all reads, locks and leases. For that, one request is allowed for each SMALL_SHARE_BYTES of it.
+ */
+#define SMALL_MESSAGE_BYTES 2048
 #define SMALL_SHARE_BYTES   ((size_t)8 << 10)
 /* An HTTP body up to this size is never refused. */
 #define SMALL_BODY_BYTES ((size_t)64 << 10)
@@ -59,32 +58,6 @@ void admission_report(struct front *front)
     (void)admission_waiting_load(front);
 }
 
-static bool keeps_pace(const struct request *request)
-{
-    struct front *front = request->front;
-    const struct front_config *config = &front->config;
-    if (request->message_bytes <= FLOW_SMALL_BYTES ||
-        pace_has_room(&request->conn->pace,
-                      config->bounds->requests.max_bytes / config->bounds->front_count))
-        return true;
-    if (front->to_core.holds)
-        return false;
-    front_guard_enter(front);
-    uint64_t notice_ms = pace_notice_ms(front_view(front)->log_sync_ms,
-                                        replica_request_timeout_ms(config->election_timeout_ms));
-    front_guard_leave(front);
-    return rpc_call_deadline_ms(request->call) < io_loop_now_ms(config->loop) + notice_ms;
-}
-
-/* The call that has waited longest, if it lacks only credit. Else NULL. */
-static const struct request *next_waiting(const struct admission *self)
-{
-    if (list_empty(&self->waiting))
-        return NULL;
-    const struct request *request = LIST_ENTRY(self->waiting.next, struct request, node);
-    return keeps_pace(request) ? request : NULL;
-}
-
 void admission_leave_line(struct front *front)
 {
     struct admission *self = &front->admission;
@@ -97,8 +70,8 @@ void admission_take_turns(struct front *front)
 {
     struct admission *self = &front->admission;
     struct bounds *bounds = front->config.bounds;
-    bool waits =
-        self->ready && next_waiting(self) && item_load(front) < bounds->request_items.max_bytes;
+    bool waits = self->ready && !list_empty(&self->waiting) &&
+                 item_load(front) < bounds->request_items.max_bytes;
     if (waits != self->is_in_line)
         bound_line_move(&bounds->request_line, &self->line_node, waits);
     self->is_in_line = waits;
@@ -108,7 +81,7 @@ void admission_take_turns(struct front *front)
 }
 
 /* A front is sure of its equal part only for a message that fits into it, together with its entry.
- * One larger write from each front would overrun the core's window, and time out there. For the
+ * One larger write from each front would exceed the bound many times in a small container. For the
  * rest of the bound fronts take turns, because a busy one is the first to see its credit return. */
 static bool has_bytes(struct front *front, size_t message_bytes, bool has_waited)
 {
@@ -144,16 +117,16 @@ static bool is_ready(struct front *front)
     return front->admission.ready;
 }
 
-bool admission_has_credit(const struct request *request)
+bool admission_has_credit(struct front *front, size_t message_bytes)
 {
-    struct front *front = request->front;
-    return is_ready(front) && keeps_pace(request) && has_room(front, request->message_bytes, false);
+    return is_ready(front) && has_room(front, message_bytes, false);
 }
 
 bool admission_may_admit_waiting(struct front *front)
 {
-    const struct request *next = next_waiting(&front->admission);
-    return next && is_ready(front) && has_room(front, next->message_bytes, true);
+    const struct list *waiting = &front->admission.waiting;
+    return !list_empty(waiting) && is_ready(front) &&
+           has_room(front, LIST_ENTRY(waiting->next, struct request, node)->message_bytes, true);
 }
 
 bool admission_may_read(struct client_conn *base)
@@ -227,24 +200,12 @@ static size_t share_resting(struct front *front)
                                                      self->resting_bytes);
 }
 
-static void count_pace(struct request *self)
-{
-    struct pace *pace = &self->conn->pace;
-    const struct io_loop *loop = self->front->config.loop;
-    if (self->loan.bytes)
-        pace_give_back(pace, &self->loan, io_loop_now_ms(loop));
-    if (self->entry_bytes > FLOW_SMALL_BYTES)
-        self->loan = pace_take(pace, self->bytes + self->entry_bytes, io_loop_now_ms(loop));
-}
-
 /* Not against its connection's limit: that would leave the cancellations behind it unread. */
 void request_count_entry(struct request *self, size_t bytes)
 {
     size_t counted = self->body_bytes ? 0 : bytes;
     self->front->admission.request_bytes += counted - self->entry_bytes;
     self->entry_bytes = counted;
-    if (self->conn)
-        count_pace(self);
 }
 
 err request_count_body(struct request *self, size_t bytes)

@@ -4,8 +4,6 @@
 #include "base/clock.h"
 #include "front/gateway.h"
 
-#include <sys/param.h>
-
 /* Some HTTP clients shut down their sending side right after the request, and read on. One that
  * does so later than this has waited first, and has now closed the connection. */
 #define HALF_CLOSE_NS UINT64_C(100000000)
@@ -136,13 +134,6 @@ static void join_waiting(struct request *request)
 /* Keeps the message until there is credit for it. */
 static void wait_for_credit(struct request *request)
 {
-    struct front *front = request->front;
-    if (front->admission.ready) {
-        const struct replica_view *view = front_view(front);
-        request->has_waited = true;
-        request->arrival_backlog =
-            (uint32_t)MIN(view->commit_index - view->applied_index, UINT32_MAX);
-    }
     request->kept = rpc_call_take_message(request->call, &request->raw);
     request->state = REQUEST_WAITING;
     request_count_as(request, CREDIT_WAITS);
@@ -163,7 +154,7 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
         request->tab.counts[TOP_CALLS]++;
         top_settle_soon(request);
     }
-    if (request->credit == CREDIT_NONE && !admission_has_credit(request)) {
+    if (request->credit == CREDIT_NONE && !admission_has_credit(request->front, raw.len)) {
         if (too_much_waits(request->front) && swells_connection(request))
             request_fail(request, ERR_REQUEST_TOO_MANY_REQUESTS);
         else

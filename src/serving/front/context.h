@@ -5,7 +5,6 @@
 #include "conns/client_conns.h"
 #include "front/fetcher.h"
 #include "front/front.h"
-#include "front/pace.h"
 #include "front/to_core.h"
 #include "front/top.h"
 #include "front/v2_fence.h"
@@ -30,7 +29,6 @@ struct front_conn {
     unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
     size_t request_bytes;
     size_t unread_bytes; /* CREDIT_UNREAD */
-    struct pace pace;
 };
 
 /* Finds a request by the token in the core's reply (request.c). */

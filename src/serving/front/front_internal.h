@@ -37,7 +37,7 @@ bool request_requires_leader(const struct request *self);
 /* What a request costs beside its message. */
 #define REQUEST_BYTES 1024
 /* True if the member is ready and there is credit for a call whose message has just arrived. */
-bool admission_has_credit(const struct request *request);
+bool admission_has_credit(struct front *front, size_t message_bytes);
 /* True if there is credit for the request that has waited longest. */
 bool admission_may_admit_waiting(struct front *front);
 /* What this front compares with bounds.waiting. */

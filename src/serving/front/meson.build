@@ -19,7 +19,6 @@ front_src = files(
   'gateway.c',
   'gateway_upgrade.c',
   'identity.c',
-  'pace.c',
   'pages.c',
   'refusal.c',
   'request.c',

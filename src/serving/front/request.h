@@ -8,7 +8,6 @@
 #include "etcdserverpb.pb-c.h"
 #include "front/access.h"
 #include "front/fetcher.h"
-#include "front/pace.h"
 #include "front/top.h"
 #include "observe/span.h"
 #include "replica/effects.h"
@@ -78,7 +77,6 @@ struct request {
     bool wants_leader;    /* a stream that ends if there is no leader for long */
     bool streaming;       /* an exchange whose response has begun */
     bool owes_answer;     /* a stream with a message whose answer a stop waits for */
-    bool has_waited;      /* for credit, since its last proposal */
     bool needs_room;      /* its next proposal counts against the quota */
     bool until_swept;     /* a physical compaction: answered when it has finished */
     bool hides_codes;     /* errors have the code Unknown, but for a deadline and ERR_DECLINED */
@@ -91,12 +89,10 @@ struct request {
     bool audited;         /* the audit log has a record of it */
     struct buf *audit;    /* a record that waits for the outcome, or NULL */
     uint64_t begin_ns;
-    uint64_t range_ns;        /* when a range began to read; 0: not yet, or not a range */
-    size_t bytes;             /* counted against the limits: the arena and `kept` */
-    size_t entry_bytes;       /* of its proposal, while the core holds it */
-    struct pace_loan loan;    /* from its connection, for as long */
-    uint32_t arrival_backlog; /* for replica_proposal */
-    size_t body_bytes;        /* counted in bounds.posted */
+    uint64_t range_ns;  /* when a range began to read; 0: not yet, or not a range */
+    size_t bytes;       /* counted against the limits: the arena and `kept` */
+    size_t entry_bytes; /* of its proposal, while the core holds it */
+    size_t body_bytes;  /* counted in bounds.posted */
     size_t message_bytes;
     struct bytes raw;  /* the encoded message */
     void *kept;        /* owns raw if the message had to wait; else NULL */

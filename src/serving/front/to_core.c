@@ -206,12 +206,10 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
                                               .data = bytes_of(NULL, len),
                                               .deadline_ms = deadline_of(request),
                                               .connection = (uintptr_t)request->conn,
-                                              .arrival_backlog = request->arrival_backlog,
-                                              .has_waited = request->has_waited,
                                               .crowds = request_crowds(request),
                                               .needs_room = request->needs_room,
                                               .until_swept = request->until_swept};
-    request->needs_room = request->has_waited = false;
+    request->needs_room = false;
     uint8_t *at = propose(self, &proposal);
     request->question.request_id = request_id;
     request_count_entry(request, len);

@@ -192,13 +192,23 @@ static struct bytes first_field(struct bytes message, uint32_t number)
     return BYTES_NONE;
 }
 
+static uint64_t leading_number(struct bytes message, uint32_t number)
+{
+    struct wire_field_iter iter = wire_field_iter_of(message);
+    struct wire_field field;
+    if (!wire_field_iter_next(&iter, &field) || field.number != number || field.type != WIRE_VARINT)
+        return 0;
+    return field.value;
+}
+
+uint64_t request_header_id(struct bytes data)
+{
+    return leading_number(first_field(data, FIELD_HEADER), HEADER_ID);
+}
+
 int64_t request_revoked_lease(struct bytes data)
 {
-    struct wire_field_iter iter = wire_field_iter_of(first_field(data, FIELD_LEASE_REVOKE));
-    struct wire_field id;
-    if (!wire_field_iter_next(&iter, &id) || id.number != REVOKE_ID || id.type != WIRE_VARINT)
-        return 0;
-    return (int64_t)id.value;
+    return (int64_t)leading_number(first_field(data, FIELD_LEASE_REVOKE), REVOKE_ID);
 }
 
 struct bytes request_first_key(struct bytes data)

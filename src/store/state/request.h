@@ -62,6 +62,8 @@ struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
 bool request_is_lease_revoke(struct bytes data);
 /* Likewise: a put, deletion, transaction or compaction, or the grant or revocation of a lease. */
 bool request_changes_keys_or_leases(struct bytes data);
+/* The ID in the header; 0 if it has none. */
+uint64_t request_header_id(struct bytes data);
 /* The ID in a revoke; 0 if it has none. */
 int64_t request_revoked_lease(struct bytes data);
 

@@ -19,7 +19,7 @@ process_tests += [
   ['ops-library', 'ordinary', [files('library_test.py'), build_root, ops_compiler], {'depends': [libcoracle]}],
   ['ops-monitoring', 'essential', [files('monitoring_test.py'), build_root]],
   ['ops-overload', 'ordinary', [files('overload_test.py'), build_root], {'fronts': 32}],
-  ['ops-overload-bulk', 'ordinary', [files('overload_test.py'), build_root, 'bulk'], {'fronts': 32}],
+  ['ops-overload-bulk', 'ordinary', [files('overload_test.py'), build_root, 'bulk']],
   ['ops-overload-modest', 'release', [files('overload_test.py'), build_root, 'modest'],
     {'build': 'plain', 'alone': true, 'fronts': 32}],
   ['ops-monitoring-promtool', 'release', [files('monitoring_test.py'), build_root, '--promtool']],

@@ -2,7 +2,7 @@
 """A member on a narrow link refuses what it cannot take, says so, and recovers.
 
 With the argument "modest": from 30 s on, no write of a modest client fails.
-With "bulk", for many client threads: a patient bulk writer fails neither a modest write nor its own. An impatient one
+With "bulk": a patient bulk writer fails neither a modest write nor its own. An impatient one
 does not fill the link either.
 """
 import contextlib
@@ -48,6 +48,7 @@ def narrow_the_link_to(member):
             except OSError:
                 near.close()
                 continue
+            far.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 17)  # or the kernel queues seconds of this link
             in_background(carry, near, far)
             in_background(carry, far, near)
 
@@ -104,8 +105,7 @@ def check_impatient_writer(member, bulk, modest):
 
 
 def check_bulk_writers():
-    """The link takes four large writes a second, and 2 to 4 s for a thread's share.
-    A write times out after 11 s here."""
+    """The link takes four large writes a second. A write times out after 11 s here."""
     cluster = narrow_cluster("--election-timeout=3000")
     with cluster, Client(member := wait_leader(cluster.members)) as bulk, Client(member) as modest:
         modest.put(b"k")
@@ -114,7 +114,6 @@ def check_bulk_writers():
 
 
 def check_overload():
-    """The load comes on many connections, because the pacing keeps that of one from filling the window."""
     cluster = narrow_cluster()
     with cluster, Client(member := wait_leader(cluster.members)) as modest, contextlib.ExitStack() as stack:
         greedy = [stack.enter_context(Client(member)) for _ in range(16)]

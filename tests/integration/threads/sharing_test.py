@@ -11,7 +11,7 @@ from harness import http2
 from harness.client import Client, rpc
 from harness.cluster import Cluster
 from harness.control_groups import can_make_up_a_host, made_up_host
-from harness.faults import IS_SLOW, SYNC, Fault
+from harness.faults import SYNC, Fault
 from harness.raw import PUT, field
 from harness.verdict import leave, run_cases, skip
 from harness.waiting import PATIENCE_S, wait_for
@@ -146,24 +146,6 @@ def one_connection_gets_more_than_its_threads_part():
         assert all(put.result() for put in puts)
 
 
-def a_burst_at_a_slow_disk_goes_on_before_its_deadline():
-    """The deadline is longer than the request timeout, which is 35 s here. A thread's part has room for 7 writes."""
-    cluster, member = lone("--election-timeout=15000")
-    fault = Fault(member, DISK_FAULT, "member/wal")
-    with cluster, Client(member) as client:
-        client.put(b"k")
-        fault.strike("fdatasync", IS_SLOW, 2200, count=100)
-        for _ in range(10):  # the member takes a sample of its syncs every 10 s, and needs two
-            before = client.put(b"k").header.revision
-        fault.set(stall=SYNC)
-        try:
-            puts = [client.kv.Put.future(LARGE_PUT, timeout=37) for _ in range(10)]
-            wait_for(lambda: member.metric("etcd_server_proposals_pending") == len(puts), "all writes are proposed")
-        finally:
-            fault.clear()
-        assert max(put.result().header.revision for put in puts) == before + len(puts)
-
-
 def an_overtaken_upload_keeps_its_turn():
     cluster, member = lone(memory_mib=256, threads=1)
     fault = Fault(member, DISK_FAULT, "member/wal")
@@ -211,5 +193,4 @@ if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 leave(run_cases([a_stalled_upload_holds_up_nobody, a_stalled_upload_makes_way_for_other_threads, large_writes_wait_before_the_core,
                  one_connection_gets_more_than_its_threads_part, sorts_take_turns, an_idle_member_gives_its_spares_back,
-                 stalled_streams_hold_up_nobody, a_burst_at_a_slow_disk_goes_on_before_its_deadline,
-                 an_overtaken_upload_keeps_its_turn], only=ONLY))
+                 stalled_streams_hold_up_nobody, an_overtaken_upload_keeps_its_turn], only=ONLY))

@@ -456,9 +456,27 @@ static void no_write_overtakes_the_members_own_or_one_that_was_put_back(void **c
     flow_done(&flow);
 }
 
+static void a_short_deadline_among_separate_bursts_refuses_nobody(void **ctx)
+{
+    struct model m;
+    model_init(&m, 1);
+    m.clients[0] = (struct client){.bytes = 1000000, .crowd = 48};
+    m.clients[1] = (struct client){.bytes = 1000000, .timeout_ms = 200};
+    for (unsigned i = 0; i < 5; i++) {
+        m.synced_ms = m.now_ms + 1000;
+        m.clients[0].burst = 60;
+        m.clients[1].burst = 1;
+        model_run(&m, 3000);
+        assert_false(flow_is_overloaded(&m.flows[0], m.now_ms));
+    }
+    model_finish(&m);
+    assert_int_equal(failures(&m.clients[0]), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_short_deadline_among_separate_bursts_refuses_nobody),
         cmocka_unit_test(overload_hurts_its_sender_and_wastes_no_work),
         cmocka_unit_test(refusals_end_with_the_overload_even_if_syncs_are_slow_by_then),
         cmocka_unit_test(refusals_end_after_a_long_overload_on_slow_syncs),

@@ -2,5 +2,3 @@ exe = executable('health_test', 'health_test.c', dependencies: [health_dep, cmoc
 test('health', exe, suite: 'unit')
 exe = executable('health_retries_test', 'retries_test.c', dependencies: [health_dep, cmocka_dep])
 test('health retries', exe, suite: 'unit')
-exe = executable('health_log_pace_test', 'log_pace_test.c', dependencies: [health_dep, cmocka_dep])
-test('health log pace', exe, suite: 'unit')

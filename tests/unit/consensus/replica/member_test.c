@@ -283,10 +283,15 @@ static void backlog_refuses_with_too_many_requests(void **ctx)
     world_boot_all(&w);
     struct node *n = world_lead(&w);
     world_run(&w, 300);
-    for (int i = 0; i < 100; i++)
-        (void)node_put(n, "a", "1");
-    world_step(&w);
-    world_step(&w);
+    for (int i = 0; i < 300; i++)
+        (void)node_put_many(n, 100);
+    world_run(&w, 5100);
+    const struct replica_view *view;
+    do {
+        world_step(&w);
+        view = replica_view_get(n->replica);
+    } while (view->commit_index - view->applied_index > 100);
+    replica_set_slices(n->replica, 97, 1);
     Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     Etcdserverpb__InternalRaftRequest request = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;
     request.lease_revoke = &revoke;

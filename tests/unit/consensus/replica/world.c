@@ -143,6 +143,21 @@ static bool disk_log_prefetch(void *ctx, uint64_t lo, uint64_t max_bytes)
     return !n->world->log_is_cold;
 }
 
+static uint64_t queued_ms(const struct world *w, const struct world_link *link)
+{
+    return link->busy_until_ms > w->now_ms ? link->busy_until_ms - w->now_ms : 0;
+}
+
+static size_t unsent_bytes(void *ctx, uint64_t to, enum raft_message_type type)
+{
+    const struct node *n = ctx;
+    const struct world *w = n->world;
+    for (unsigned at = 0; at < w->count; at++)
+        if (w->nodes[at].id == to)
+            return queued_ms(w, &w->links[n->at][at]) * w->links[n->at][at].bytes_a_ms;
+    return 0;
+}
+
 err world_try(struct world *w, unsigned at)
 {
     struct node *n = &w->nodes[at];
@@ -186,6 +201,7 @@ err world_try(struct world *w, unsigned at)
         .lease_checkpoints = w->lease_checkpoints,
         .compaction = w->compaction,
         .backlog_max = w->backlog_max,
+        .send_queues = {unsent_bytes, n},
         .revoke_has_priority = true,
         .state = n->state,
         .tail = n->tail,
@@ -368,7 +384,14 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
     struct packet *p = calloc(1, sizeof(*p));
     p->state = state;
     p->due_ms = w->now_ms + 1 + w->way_ms + (w->delay_ms ? prng_below(&w->prng, w->delay_ms) : 0);
-    p->due_ms += w->links[from->at][to->at].way_ms;
+    struct world_link *link = &w->links[from->at][to->at];
+    p->due_ms += link->way_ms;
+    if (link->bytes_a_ms && (m->type == RAFT_MSG_APP || m->type == RAFT_MSG_PROP)) {
+        uint64_t bytes = raft_entries_bytes(m->entries, m->entry_count);
+        link->sent_bytes += bytes;
+        link->busy_until_ms = w->now_ms + queued_ms(w, link) + 1 + bytes / link->bytes_a_ms;
+        p->due_ms += queued_ms(w, link);
+    }
     p->message = raft_message_copy(m);
     if (m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_HEARTBEAT_RESP)
         w->pauses_named += m->reject_hint != 0;

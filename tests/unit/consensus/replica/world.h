@@ -132,9 +132,11 @@ struct world {
     struct packet *packets;
     uint64_t sent_count;   /* of messages, lost ones included */
     uint64_t pauses_named; /* heartbeats and their answers with a reject_hint */
-    struct {
+    struct world_link {
         bool cut;
         unsigned way_ms;                       /* besides the world's */
+        unsigned bytes_a_ms;                   /* of appends and proposals; 0: any */
+        uint64_t busy_until_ms, sent_bytes;    /* with those, if it is narrow */
     } links[WORLD_NODES_MAX][WORLD_NODES_MAX]; /* from, to */
     unsigned loss_percent;
     unsigned snapshot_loss_percent;
@@ -195,6 +197,8 @@ void node_withdraw_last(struct node *n);
 /* One transaction that puts up to 128 keys. */
 uint64_t node_put_many(struct node *n, unsigned count);
 uint64_t node_propose(struct node *n, const Etcdserverpb__InternalRaftRequest *request);
+uint64_t node_propose_until(struct node *n, const Etcdserverpb__InternalRaftRequest *request,
+                            uint64_t deadline_ms);
 /* Answered once the compaction has finished. */
 uint64_t node_compact(struct node *n, int64_t revision);
 uint64_t node_read(struct node *n);

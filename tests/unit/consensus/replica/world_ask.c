@@ -78,6 +78,12 @@ uint64_t node_put(struct node *n, const char *key, const char *value)
     return node_propose(n, &r);
 }
 
+uint64_t node_propose_until(struct node *n, const Etcdserverpb__InternalRaftRequest *request,
+                            uint64_t deadline_ms)
+{
+    return propose(n, request, false, deadline_ms);
+}
+
 uint64_t node_put_until(struct node *n, const char *key, uint64_t deadline_ms)
 {
     Etcdserverpb__InternalRaftRequest r = ETCDSERVERPB__INTERNAL_RAFT_REQUEST__INIT;

@@ -4,5 +4,3 @@ test('front-top-table', executable('front_top_table_test', 'top_table_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-refusal', executable('front_refusal_test', 'refusal_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
-test('front-pace', executable('front_pace_test', 'pace_test.c',
-  dependencies: [front_dep, cmocka_dep]), suite: 'unit')
