@@ -112,7 +112,7 @@ bool link_is_etcd_with_v2(const struct ctl *ctl, const char *endpoint,
                                   memmem(page.body.data, page.body.len, nodes.data, nodes.len));
 }
 
-err link_probe(struct link *self, struct link_probe *ret_probe)
+static err probe_once(struct link *self, struct link_probe *ret_probe)
 {
     static uint8_t first_key[1];
     Etcdserverpb__RangeRequest range = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -135,6 +135,10 @@ err link_probe(struct link *self, struct link_probe *ret_probe)
     result = call(self, &client_maintenance_status, &status.base, &arena);
     if (result.status != GRPC_OK)
         return link_fail_call(self, "get the status", &result);
+    const Etcdserverpb__ResponseHeader *later =
+        ((const Etcdserverpb__StatusResponse *)result.response)->header;
+    if (later && later->cluster_id != header->cluster_id)
+        return link_fail(self, "the cluster's ID has changed");
     uint64_t history_id = 0;
     /* Each time, because the member may have moved from etcd to Coracle during this link. */
     bool lacked_history = self->lacks_history;
@@ -150,6 +154,19 @@ err link_probe(struct link *self, struct link_probe *ret_probe)
         .index = ((const Etcdserverpb__StatusResponse *)result.response)->raftindex,
         .size = link_size_of((const void *)result.response),
         .asked_ms = asked_ms};
+    return OK;
+}
+
+/* A call waits while the member is down, so a restore can come between those of one probe. The old
+ * revision must not begin the timeline of the new history. */
+err link_probe(struct link *self, struct link_probe *ret_probe)
+{
+    struct link_probe probe = {0};
+    TRY(probe_once(self, &probe));
+    if (probe.history_id != self->history_id)
+        TRY(probe_once(self, &probe));
+    self->history_id = probe.history_id;
+    *ret_probe = probe;
     return OK;
 }
 

@@ -17,8 +17,9 @@
 struct link {
     struct ctl ctl;
     int endpoint;
-    bool lacks_history; /* by the last probe, the member does not serve that call */
-    bool lacks_v2;      /* by the last probe, a watch would miss changes of v2 keys */
+    uint64_t history_id; /* by the last probe */
+    bool lacks_history;  /* by the last probe, the member does not serve that call */
+    bool lacks_v2;       /* by the last probe, a watch would miss changes of v2 keys */
     char failure[512];
 };
 
