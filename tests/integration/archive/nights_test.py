@@ -6,6 +6,7 @@ The cases a_full_xfs_rotates and sixty_nights run only if they are named. The la
 and 0.5.0.
 """
 import contextlib
+import json
 import os
 import random
 import re
@@ -16,7 +17,7 @@ import time
 from pathlib import Path
 
 from harness import foreign
-from harness.client import Client, rpc
+from harness.client import Client
 from harness.clock import DAY_S
 from harness.cluster import Cluster
 from harness.disks import MKFS, hide_mounts
@@ -252,11 +253,10 @@ def an_unreadable_folder_is_not_empty(member):
 
 def a_refused_login_names_its_setting(_):
     with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster, open_site(cluster.members[0]) as site:
-        with Client(cluster.members[0]) as client:
-            for name in "root", "ann":
-                client.call("UserAdd", rpc.AuthUserAddRequest(name=name, password="secret"))
-            client.call("UserGrantRole", rpc.AuthUserGrantRoleRequest(user="root", role="root"))
-            client.call("AuthEnable", rpc.AuthEnableRequest())
+        for path, body in (("user/add", {"name": "root", "password": "secret"}),
+                           ("user/add", {"name": "ann", "password": "secret"}),
+                           ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+            run("curl", "-sSf", cluster.members[0].client + "/v3/auth/" + path, "-d", json.dumps(body))
         for user in "", "root:wrong", "ann:secret":
             site.settings["ETCDCTL_USER"] = user
             assert "ETCDCTL_USER='root:PASSWORD' in backup.conf" in site.night(status=1).stderr, user
