@@ -122,10 +122,9 @@ static uint32_t timeline_up_to(uint32_t limit, const struct archive_names *start
     return found;
 }
 
-err archive_past_load(struct archive_past *self, struct archive *archive,
-                      const struct archive_root *root, uint32_t newest)
+static err add_periods(struct archive_past *self, const struct archive_past *before,
+                       struct archive *archive, const struct archive_root *root, uint32_t newest)
 {
-    AUTO(archive_past_done) struct archive_past past = {.root_version = root->identity.version};
     AUTO(archive_names_done) struct archive_names starts = {0};
     TRY(archive_timelines(archive, &starts));
     uint64_t now_ms = archive_now_ms(), until_ms = now_ms;
@@ -135,17 +134,28 @@ err archive_past_load(struct archive_past *self, struct archive *archive,
                                         archive_root_kept_from_ms(root, number, now_ms), until_ms};
         if (period.from_ms >= until_ms)
             continue;
-        TRY(period_load(&period, archive, remembered_ms(self, root, &period)));
+        TRY(period_load(&period, archive, remembered_ms(before, root, &period)));
         if (period.promised_ms == UINT64_MAX) /* it has never had a base */
             continue;
-        past.periods = array_grow(past.periods, past.count, &past.cap, sizeof(period));
-        past.periods[past.count++] = period;
+        self->periods = array_grow(self->periods, self->count, &self->cap, sizeof(period));
+        self->periods[self->count++] = period;
         until_ms = MIN(until_ms, period.promised_ms);
     }
     TRY(archive_confirm(archive)); /* the folder below a lost mount lists as empty */
+    return OK;
+}
+
+err archive_past_load(struct archive_past *self, struct archive *archive,
+                      const struct archive_root *root, uint32_t newest)
+{
+    struct archive_past past = {.root_version = root->identity.version};
+    err e = add_periods(&past, self, archive, root, newest);
+    if (e.code) {
+        archive_past_done(&past);
+        return e;
+    }
     archive_past_done(self);
     *self = past;
-    past.periods = NULL;
     return OK;
 }
 
