@@ -7,7 +7,6 @@ A pattern such as `half_moved:restore` or `finished:*` selects pairs. There is n
 must have exactly the expected keys and ask for a login, and a withdrawn password must not work.
 """
 import argparse
-import concurrent.futures
 import fnmatch
 import json
 import secrets
@@ -55,6 +54,7 @@ class Story:
         assert "Status: true" in release.ctl("auth status")
         assert "authentication failed" in as_app(release, "--user=app:secret", "get", "none")
         assert as_app(release, "--user=own:secret", "get", "none") == ""
+        print("as expected:", len(keys), "keys", flush=True)
         return self.write()
 
     def play(self, first, second):
@@ -138,6 +138,7 @@ class Story:
 def play(pair):
     with Release(pair.replace("_", "-").replace(":", "-"), tls={"clients": ["app"]}, settings={"ETCD_BCRYPT_COST": 4},
                  auth={"enabled": True, "users": {"app": {"roles": ["root"]}}}) as release:
+        del release.values["resources"]  # one release at a time can have the chart's own share of the processors
         Story(release).play(*pair.split(":"))
     print("ok", pair, flush=True)
 
@@ -152,8 +153,8 @@ if __name__ == "__main__":
     chosen = [pair for pattern in parser.parse_args().pairs
               for pair in fnmatch.filter(PAIRS, pattern) or parser.error("no such pair: " + pattern)]
     real_node.enter()
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
-        list(pool.map(play, chosen))
+    for each in chosen:
+        play(each)
     if fnmatch.filter(chosen, "*:undo"):
         check_all_ran()
     leave()

@@ -22,7 +22,7 @@ from harness.programs import run
 from harness.verdict import fail, run_cases
 
 import pods
-from worlds import AT_ONCE, World, machine, nothing, options
+from worlds import AT_ONCE, World, call, machine, nothing, options
 
 FROM_FILE = "restore.id=a,restore.claim=saved,restore.snapshot="
 
@@ -118,6 +118,32 @@ def restore():
     return explore(first, f"replicas={options.members},{FROM_FILE}{backup}")
 
 
+def undo():
+    """After two wrong restores, each undo returns its cluster's writes. The first Pod's old data lacks the last ones."""
+    def restart(values):
+        for number in list(world.pods):
+            world.pods.pop(number).kill()
+        world.cluster = None
+        world.upgrade(values)
+        return world.cluster
+
+    first, backup = installed(3)
+    with World(first) as world:
+        world.launch([1, 2], "replicas=3")
+        world.run_until(lambda: world.serving == {1, 2}, "writes without the first Pod")
+        replaced = {"a": world.cluster, "b": restart(FROM_FILE + backup)}
+        restart(FROM_FILE.replace("id=a", "id=b") + backup)
+        for wrong, cluster in replaced.items():
+            seen = revision_of(world)
+            restart(f"restore.id=undo-{wrong},restore.undo={wrong}")
+            world.expect(world.keys[cluster])
+            assert revision_of(world) > seen + 10**8, "clients would keep their caches"
+
+
+def revision_of(world):
+    return int(world.run_until(lambda: call(world.pods[0], "kv/range", key="AA=="), "a read")["header"]["revision"])
+
+
 def leaves_no_zombies():
     """A member without a quorum asks the others for ever. Like etcd, this process 1 reaps no orphan."""
     script = "".join(Path(options.chart, f"files/{name}.sh").read_text() for name in ("identity", "member")) + "ask_others >&2; ps -o ppid"
@@ -131,5 +157,5 @@ if __name__ == "__main__":
     parser.add_argument("--orders", type=int, default=1, help="of starts from each state; three Pods have 6")
     parser.add_argument("--members", type=int, default=3, choices=range(1, pods.PLACES), help="in the restore")
     with machine(parser):
-        run_cases([restore, lost_majority, install, scale_up, scale_down, lost_volume, leaves_no_zombies],
+        run_cases([restore, lost_majority, install, scale_up, scale_down, lost_volume, undo, leaves_no_zombies],
                   only=options.cases, at_once=6)
