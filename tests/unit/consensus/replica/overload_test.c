@@ -12,6 +12,7 @@ static struct node *begin(struct world *w, unsigned count)
     world_begin(w, count, 1);
     w->heartbeat_ms = 100;
     w->backlog_max = 60;
+    w->delay_ms = 0; /* streams keep their order */
     world_boot_all(w);
     world_run(w, 3000);
     return world_lead(w);
@@ -124,7 +125,7 @@ static void a_patient_write_ends_once_nothing_is_answered(void **ctx)
     uint64_t last = import(leader, w.now_ms + PATIENCE_MS);
     world_run(&w, 2000);
     for (unsigned to = 0; to < w.count; to++)
-        w.links[leader->at][to].busy_until_ms += PATIENCE_MS;
+        w.links[leader->at][to].bytes_a_ms = 1;
     assert_int_equal(outcome(&w, last, TIMEOUT_MS + 2000), ERR_CONTEXT_DEADLINE_);
     world_end(&w);
 }
