@@ -12,7 +12,7 @@ enum {
      * connection, only the answer to a later one shows that. */
     SILENCE_MS = 1500,
     RESERVE_DIVISOR = 8, /* of the window, for senders that have no held writes */
-    LINK_SHARE_DIVISOR = 2,
+    LINK_SHARE_DIVISOR = 4,
     /* A follower cannot see the leader's send queues, but it sees which writes have not come back.
      * With Linux's default buffers, a connection carries no more than this in a round trip. */
     AWAY_BYTES_MAX = 4 << 20,
