@@ -65,7 +65,7 @@ def run_cases(cases, *args, only=(), at_once=1):
     assert not unknown, "no such cases: %s" % sorted(unknown)
     chosen = [case for case in cases if not only or case.__name__ in only]
     with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
-        list((pool.map if at_once > 1 else map)(run, chosen))
+        list(pool.map(run, chosen) if at_once > 1 else (run(case) for case in chosen))  # map would hide a StopIteration
 
 
 def install():
