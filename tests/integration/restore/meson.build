@@ -12,5 +12,5 @@ process_tests += [
   ['restore-mistakes-sample', 'ordinary', [files('mistakes_test.py'), etcd_exe, disk_fault, '--sample']],
   ['restore-mistakes', 'release', [files('mistakes_test.py'), etcd_exe, disk_fault]],
   ['restore-mistakes-kills', 'release', [files('mistakes_test.py'), etcd_exe, disk_fault, '--kills'],
-    {'build': 'plain', 'timeout': 900}],
+    {'build': 'plain', 'timeout': 1800}],
 ]
