@@ -76,7 +76,7 @@ put 644 "$packaging/conf/backup.conf" /etc/etcd/backup.conf
 
 # ── Man pages ────────────────────────────────────────────────────────────────────────────────
 
-date=$(git -C "$root" log -1 --format=%cd --date=format:'%B %-d, %Y' 2>/dev/null || date '+%B %-d, %Y')
+date=$(LC_ALL=C git -C "$root" log -1 --format=%cd --date=format:'%B %-d, %Y' 2>/dev/null || LC_ALL=C date '+%B %-d, %Y')
 etcd_version=$(ask etcd --version | sed -n 's/^etcd Version: //p')
 
 # Text that begins a line or holds a backslash, made harmless for roff.
