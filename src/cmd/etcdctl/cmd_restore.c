@@ -271,18 +271,19 @@ static void print_undo_commands(struct restore_command_options options, struct r
     print_flag("wal-dir", old->newest_wal);
     (void)fputs(
         " --replay-wal\n"
-        "Copy the file with the highest term, and then entry, over those of the other "
-        "members. Stop all members, and run:\n",
+        "It must print the same cluster and history for each member. Copy the file with the "
+        "highest term, and then entry, over those of the others. Stop all members, and run:\n",
         stderr);
     print_command(&options, &undo, config_list_text(arena, undo.initial_cluster));
 }
 
 static void print_undo(const struct restore_command_options *options,
-                       const struct restore_options *restore, struct arena *arena)
+                       const struct restore_options *restore, bool has_set_aside,
+                       struct arena *arena)
 {
     const char *data = io_path_absolute(restore->data_dir, arena);
     struct set_aside_list old = {0};
-    if (restore->sets_aside)
+    if (has_set_aside) /* else the newest folder is that of an earlier restore */
         (void)set_aside_list(data, arena, &old).code;
     if (old.count > 1)
         (void)fprintf(stderr,
@@ -290,6 +291,11 @@ static void print_undo(const struct restore_command_options *options,
                       " holds the data from before %zu restores. To undo "
                       "more than the last, use an earlier folder.\n",
                       data, old.count);
+    if (old.lacks_log)
+        (void)fprintf(stderr,
+                      "Warning: the old data had no write-ahead log. If the member uses --wal-dir, "
+                      "move that directory to %s/wal now, and restore again with the flag.\n",
+                      old.newest);
     if (old.is_etcds) {
         (void)fprintf(stderr,
                       "etcd's data is kept in %s. To undo the restore, stop all members, and "
@@ -362,12 +368,13 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
     if (args.count)
         return ctl_fail(CTL_BAD_ARGS, "restore takes no arguments");
     int code = resolve(options, &ctl->arena, &restore);
+    bool sets_aside = restore.sets_aside && restore_finds_member(restore.data_dir, &ctl->arena);
     if (code == CTL_OK)
         code = restoring_run(&restore, false, &ctl->arena);
     if (code)
         return code;
     (void)printf("Restored %s from %s into %s\n", restore.name, restore.snapshot, restore.data_dir);
     (void)fflush(stdout);
-    print_undo(options, &restore, &ctl->arena);
+    print_undo(options, &restore, sets_aside, &ctl->arena);
     return CTL_OK;
 }

@@ -21,7 +21,9 @@ const struct flag salvage_flags[] = {
 
 static void tell_what_it_may_lack(const struct salvage_result *result)
 {
-    if (result->log_index > result->index)
+    if (result->newer_db)
+        (void)fprintf(stderr, SALVAGE_NEWER_DB ".\n", result->newer_db);
+    else if (result->log_index > result->index)
         (void)fprintf(stderr,
                       "It lacks entries %" PRIu64 " to %" PRIu64
                       " of the write-ahead log, which is "
@@ -30,8 +32,8 @@ static void tell_what_it_may_lack(const struct salvage_result *result)
     else if (result->log_index == result->index)
         (void)fprintf(stderr,
                       "The write-ahead log has no later entry: it ends at term %" PRIu64
-                      ", entry %" PRIu64 ".\n",
-                      result->term, result->index);
+                      ", entry %" PRIu64 ", in cluster %" PRIx64 " with history %" PRIx64 ".\n",
+                      result->term, result->index, result->cluster_id, result->history_id);
     else
         (void)fputs(
             "It may lack acknowledged writes, because the newest ones reach the store only after "

@@ -21,6 +21,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define ID_DIGITS    16
@@ -156,6 +157,31 @@ static err check_stopped(struct restoring *self)
         return OK;
     *self->ret_reason = arena_printf(self->arena, "a member runs in %s; stop it first", self->data);
     return ERR_LOCKED;
+}
+
+/* A moved link may lead nowhere, and the new files would not land on its disk. */
+static err check_movable(struct restoring *self, const char *wal_inside)
+{
+    static const char *const parts[] = {"", "/wal", "/store", "/snap"};
+    bool is_plain = !wal_inside || strcmp(wal_inside, "wal") == 0;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        struct stat info;
+        const char *path = arena_printf(self->arena, "%s/member%s", self->data, parts[i]);
+        is_plain &= lstat(path, &info) != 0 || !S_ISLNK(info.st_mode);
+    }
+    if (is_plain)
+        return check_stopped(self);
+    *self->ret_reason = arena_printf(self->arena,
+                                     "%s/member has a symbolic link or a --wal-dir in it; move the "
+                                     "old data away yourself, and restore without --set-aside",
+                                     self->data);
+    return ERR_USAGE;
+}
+
+bool restore_finds_member(const char *data_dir, struct arena *arena)
+{
+    return access(arena_printf(arena, "%s/member", data_dir), F_OK) == 0 ||
+           access(arena_printf(arena, "%s/member.restoring", data_dir), F_OK) == 0;
 }
 
 static err check_snapshot(struct restoring *self)
@@ -420,7 +446,7 @@ static err restore(struct restoring *self)
         return ERR_USAGE;
     }
     if (self->sets_aside)
-        TRY(check_stopped(self));
+        TRY(check_movable(self, inside));
     else if (*self->wal_apart && !wal_is_left_over(self))
         TRY(check_empty(self, options->wal_dir, "wal-dir", ""));
     if (!options->member && !restore_is_v2_backup(options->snapshot, self->arena))

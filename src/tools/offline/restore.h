@@ -41,5 +41,7 @@ struct restore_options {
 
 /* Whether this is a folder as `ETCDCTL_API=2 etcdctl backup` makes it, ours or etcd's. */
 bool restore_is_v2_backup(const char *path, struct arena *arena);
+/* Whether the data directory holds a member, or a restore that has not finished. */
+bool restore_finds_member(const char *data_dir, struct arena *arena);
 MUST err restore_run(const struct restore_options *options, struct arena *arena,
                      const char **ret_reason);

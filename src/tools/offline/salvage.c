@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "config/config.h"
+#include "datadir/import.h"
 #include "datadir/log_metadata.h"
 #include "datadir/log_replay.h"
 #include "datadir/opened_store.h"
@@ -132,9 +133,26 @@ static err open_store(struct salvage *self)
     return OK;
 }
 
+static void read_surroundings(struct salvage *self)
+{
+    struct salvage_result *result = &self->result;
+    struct store_mark mark;
+    struct history history;
+    const char *db = arena_printf(self->arena, "%s/snap/db", self->member_dir);
+    result->newer_db = import_db_index(&self->fs, db) > result->index ? db : NULL;
+    result->cluster_id = self->owner.cluster_id;
+    if (err_ok(store_mark_read(&self->fs, result->store_dir, &mark)) &&
+        err_ok(store_history_read(&self->fs, result->store_dir, mark.log_id, &history)))
+        result->history_id = history.id;
+}
+
 static err replay_log(struct salvage *self)
 {
     struct salvage_result *result = &self->result;
+    if (result->newer_db) { /* etcd may have applied the entries by other rules */
+        *self->ret_reason = arena_printf(self->arena, SALVAGE_NEWER_DB, result->newer_db);
+        return ERR_MISMATCH;
+    }
     if (!result->log_index || result->log_index < result->index ||
         wal_log_first_index(self->log) > result->index + 1) {
         *self->ret_reason = arena_printf(
@@ -161,6 +179,7 @@ static err salvage(struct salvage *self)
     TRY(find_store(self));
     TRY(look_at_log(self));
     TRY(open_store(self));
+    read_surroundings(self);
     if (self->options->replays_log)
         TRY(replay_log(self));
     (void)state_publish(self->store.state);

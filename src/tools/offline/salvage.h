@@ -18,12 +18,17 @@ struct salvage_options {
     bool replays_log;
 };
 
+#define SALVAGE_NEWER_DB \
+    "etcd has written newer data to %s; start etcd or Coracle on that directory instead"
+
 struct salvage_result {
     const char *store_dir;
     int64_t revision;
-    uint64_t index, term;    /* of the snapshot's last entry */
-    uint64_t log_index;      /* of the log's; 0: there is no readable log of this member */
-    bool has_lost_dead_bits; /* deleted keys may be back */
+    uint64_t index, term;            /* of the snapshot's last entry */
+    uint64_t log_index;              /* of the log's; 0: there is no readable log of this member */
+    uint64_t cluster_id, history_id; /* the second is 0 if it is not known */
+    const char *newer_db;            /* of etcd, which has run here since; NULL: none */
+    bool has_lost_dead_bits;         /* deleted keys may be back */
 };
 
 /* Fails: ERR_NOT_FOUND if there is no store; ERR_LOCKED if the member runs; ERR_EXISTS if the file

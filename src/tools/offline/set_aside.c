@@ -111,6 +111,7 @@ err set_aside_list(const char *data_dir, struct arena *arena, struct set_aside_l
         last = number;
         found.newest = path;
         found.newest_wal = may_hold(path, LOG_COPY, arena) ? below(path, LOG_COPY, arena) : "";
+        found.lacks_log = !*found.newest_wal && !may_hold(path, "wal", arena);
         found.is_etcds = !may_hold(path, "store", arena);
     }
     *ret_list = found;

@@ -23,6 +23,7 @@ struct set_aside_list {
     size_t count;
     const char *newest;     /* NULL: there is none */
     const char *newest_wal; /* "": the log was not apart */
+    bool lacks_log;         /* the newest has none */
     bool is_etcds;          /* the newest has no store of ours */
 };
 

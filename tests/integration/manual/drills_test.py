@@ -44,7 +44,7 @@ def wrong_backup(reader):
     folders = [re.search(r"/var/lib/etcd-old-\d+", said)[0] for said in reader.run(show)]
     for host, folder in zip(reader.members, folders):
         enter(host, "OLD=" + folder)
-    ends = [[int(number) for number in re.findall(r"\d+", said)] for said in reader.run(salvage)]
+    ends = [[int(number) for number in re.findall(r"(?:term|entry) (\d+)", said)] for said in reader.run(salvage)]
     newest = ends.index(max(ends))
     restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"), "undone")
 

@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 
 from common import Hosts, copy, files_in
+from harness import foreign
 from harness.faults import FAILS, KILLS_BEFORE, Orders
 from harness.programs import clean_environment, run
 from harness.verdict import leave
@@ -22,11 +23,12 @@ def restore_command(hosts, snapshot):
             *hosts.identity(hosts.members[0])]
 
 
-def undo(hosts, said):
+def undo(hosts, said, status=0):
     hosts.stop_all()
     commands = re.findall(r"^  (etcd[uc]tl .*)", said, re.MULTILINE)
     assert len(commands) == 2, said
-    return run("/bin/sh", "-ec", "\n".join(commands), environment={"PATH": os.path.dirname(hosts.etcd)}, cwd="/").stderr
+    return run("/bin/sh", "-ec", "\n".join(commands), environment={"PATH": os.path.dirname(hosts.etcd)},
+               cwd="/", status=status).stderr
 
 
 def refusals_move_nothing(hosts, snapshot):
@@ -37,6 +39,10 @@ def refusals_move_nothing(hosts, snapshot):
     cut.write_bytes(snapshot.read_bytes()[:-4096])
     run(*restore_command(hosts, cut), status=1)
     assert "With --set-aside" in run(*restore_command(hosts, snapshot), "--set-aside=false", status=1).stderr
+    link = Path(member.dir, "member/wal")
+    link.symlink_to("../elsewhere")
+    assert "symbolic link" in run(*restore_command(hosts, snapshot), status=1).stderr
+    link.unlink()
     assert files_in(member.dir, member.wal) == before
 
 
@@ -86,6 +92,19 @@ def two_wrong_restores(hosts, snapshot, saved):
         hosts.start().verify()
 
 
+def no_older_data_passes_for_the_replaced(hosts, snapshot):
+    member, = hosts.members
+    member.stop()
+    run(hosts.etcdutl, "export", "--data-dir", member.dir, "--wal-dir", member.wal)
+    member.binary = foreign.etcd("3.7")
+    hosts.start().write(2)
+    member.stop()
+    assert "etcd has written newer data" in undo(hosts, run(*restore_command(hosts, snapshot)).stderr, status=1)
+    assert "had no write-ahead log" in run(*restore_command(hosts, snapshot), "--wal-dir=").stderr
+    os.rename(member.dir + "/member", hosts.dir + "/by-hand")
+    assert "member.replaced" not in run(*restore_command(hosts, snapshot)).stderr
+
+
 def main(etcd, disk_fault):
     hosts = Hosts(etcd, 1)
     hosts.members[0].dir += " that isn't plain"
@@ -96,6 +115,7 @@ def main(etcd, disk_fault):
         crash_with_a_lagging_store(hosts)
         interruptions(hosts, snapshot, disk_fault)
         two_wrong_restores(hosts, snapshot, saved)
+        no_older_data_passes_for_the_replaced(hosts, snapshot)
 
 
 if __name__ == "__main__":
