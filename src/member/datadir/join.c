@@ -180,8 +180,10 @@ const char *join_advise(const struct survey *self, err e)
             LOGW("failed to get cluster response", LOG_STR("address", self->answers[i].url),
                  LOG_ERR(self->answers[i].error), LOG_PROBLEM("join"));
     const char *way_out =
-        err_is(e, ERR_EXISTS) ? "check --data-dir and --wal-dir, and that their disks are mounted; "
-                                "if the data is lost, " REMEDY_REPLACE
+        err_is(e, ERR_EXISTS)
+            ? "check --data-dir and --wal-dir, and that their disks are mounted; "
+              "if the data is lost, " REMEDY_REPLACE
+              ". A new cluster needs an --initial-cluster-token that no running member has"
         : self->config->join.count
             ? "check that --join names a running member, and that the cluster lists "
               "--initial-advertise-peer-urls"

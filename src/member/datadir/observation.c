@@ -184,6 +184,7 @@ static err find_import(struct observation *self)
                                    .arena = &boot->arena};
     /* etcd has continued the same log. A new ID would set earlier copies and backups apart. */
     self->import.build.history = boot->start.history;
+    self->import.build.history.is_fenced = false; /* etcd has led, and may have taken writes */
     err e = import_find(&self->import, reason);
     note(self, FACT_ETCD_IS_NEWER, self->import.index);
     if (err_is(e, ERR_CORRUPT) && self->import.index > boot->log_recovery.last_index &&

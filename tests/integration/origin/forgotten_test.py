@@ -5,7 +5,7 @@ Arguments: etcd, etcdctl, etcdutl."""
 import os
 import sys
 
-from harness import membership, replacing
+from harness import foreign, membership, replacing
 from harness.client import Client, error_of, wait_leader
 from harness.cluster import http_get
 from harness.origins import (
@@ -96,6 +96,18 @@ def first_host_goes_back_to_when_it_was_alone():
             first.stop()
 
 
+def fenced_member_has_served_as_etcd():
+    with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
+        first, _ = revert_founder(cluster, ETCD)
+        first.start().wait_for_log("is an older copy")
+        cluster.halt()
+        TOOLS(TOOLS.utl, "export", "--data-dir", first.dir)
+        for revision, first.binary in (5, foreign.etcd("3.7")), (6, ETCD):
+            first.start().wait_healthy()
+            assert write(first, 1) == revision
+            first.stop()
+
+
 def restored_alone(founders=1):
     """The others run on. The cluster's ID stays the same only if this member was its only founder."""
     with Stopped(ETCD, founders, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
@@ -150,5 +162,5 @@ def members_of_an_unforced_clone_call():
 
 run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, first_host_goes_back_to_when_it_was_alone,
            restored_alone, one_of_three_founders_is_restored_alone, members_of_a_clone_call,
-           members_of_an_unforced_clone_call], at_once=3)
+           members_of_an_unforced_clone_call, fenced_member_has_served_as_etcd], at_once=3)
 leave()
