@@ -4,15 +4,6 @@
 
 #define SILENCE_MS (2 * ARCHIVE_DAY_MS)
 
-static bool descends_from(const struct archive_root *root, uint32_t timeline, uint32_t ancestor)
-{
-    while (timeline > ancestor) {
-        const struct archive_root_row *row = archive_root_row_of(root, timeline);
-        timeline = row && row->predecessor < timeline ? row->predecessor : 0;
-    }
-    return timeline == ancestor;
-}
-
 /* Copied disks keep both IDs, and a restore changes at least one. */
 static bool ids_differ(const struct archive_root *root, uint32_t one, uint32_t other)
 {
@@ -60,7 +51,7 @@ static uint64_t undone_ms(const struct archive_catalog *catalog, struct archive 
     for (const struct archive_timeline *old = catalog->timelines; old < later; old++) {
         if (!later->span_count || old->last_ms <= later->first_ms)
             continue;
-        bool was_restored = descends_from(root, later->number, old->number) &&
+        bool was_restored = archive_root_descends(root, later->number, old->number) &&
                             ids_differ(root, later->number, old->number);
         bool has_ended = was_restored || old->last_ms > later->last_ms + SILENCE_MS;
         uint64_t resumed_ms = has_ended ? first_write_ms(old, archive, later->first_ms) : 0;

@@ -82,14 +82,19 @@ static err keep_first_name(void *first, const struct archive_name *name)
     return ARCHIVE_ENOUGH;
 }
 
-/* Sets has_ended for the mark's timeline. */
+/* Sets has_ended for the mark's timeline. Only a recorded successor ends it: two
+ * quiet clusters that share an archive must stay rivals, or a restore would take the wrong one. */
 static err check_end(struct follow_resume *self, const struct archive_names *starts)
 {
     struct archive *archive = &self->archive;
     struct archive_name later = {0}, base = {0}, changes = {0};
     uint32_t own = self->mark.timeline;
+    AUTO(archive_root_done) struct archive_root root = {0};
+    TRY(archive_root_load(&root, archive));
     for (size_t i = starts->count; i-- > 0 && starts->items[i].timeline > own && !later.timeline;) {
         uint32_t timeline = starts->items[i].timeline;
+        if (!archive_root_descends(&root, timeline, own))
+            continue;
         TRY(archive_walk(archive, timeline, ARCHIVE_BASE, 0, keep_first_name, &later));
         if (!later.timeline)
             TRY(archive_walk(archive, timeline, ARCHIVE_CHANGES, 0, keep_first_name, &later));

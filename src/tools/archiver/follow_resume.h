@@ -4,7 +4,7 @@
  * A cluster can continue a position only if it has the same ID, no other history's ID, and neither
  * a lower revision nor a lower raft index. The watch then compares the events of that revision.
  *
- * A timeline has ended if it has stood still since a later one began. If its cluster returns,
+ * A timeline has ended if it has stood still since a successor began. If its cluster returns,
  * because a restore is undone, it gets a new one. So one cluster's timelines never overlap in time.
  *
  * Thread: the watcher's. */

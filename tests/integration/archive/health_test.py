@@ -190,9 +190,9 @@ def a_forced_copy():
         cluster.start()
         assert "this cluster has history" in archive.run("drill", "--endpoints", cluster.endpoints(), *PATIENT, status=1).stderr
         keys = archive_value(b"production again")
-    assert archive.spans() == [(1, "restorable", 1, 2), (2, "restorable", 2, 3), (3, "restorable", 2, 3)]
-    clock.set(clock_ns=2 * HOUR_NS)
-    assert "The archive also has timeline 2" in check_restore(TOOLS, archive, 3, keys)
+    assert archive.spans() == [(1, "restorable", 1, 3), (2, "restorable", 2, 3)]
+    assert "choose one with --timeline" in archive.refusal()
+    check_restore(TOOLS, archive, 3, keys, "--timeline=1")
 
 
 def two_clusters():

@@ -174,6 +174,7 @@ class Relay(grpc.GenericRpcHandler):
 
     def __init__(self, member):
         self.member, self.refusals, self.passed = member, {}, set()
+        self.events = {}  # each happens once, before the call of that name
         self.server = grpc.server(ThreadPoolExecutor(8), [self])
         self.address = "127.0.0.1:%d" % self.server.add_insecure_port("127.0.0.1:0")
         self.server.start()
@@ -185,7 +186,9 @@ class Relay(grpc.GenericRpcHandler):
             for ending, code in self.refusals.items():
                 if method.endswith(ending):
                     context.abort(code, "refused")
-            self.passed.add(method.rpartition("/")[2])
+            name = method.rpartition("/")[2]
+            self.events.pop(name, lambda: None)()
+            self.passed.add(name)
             with channel_to(self.member.client) as channel, contextlib.suppress(grpc.RpcError):
                 answers = channel.stream_stream(method)(requests)
                 context.add_callback(answers.cancel)
@@ -206,6 +209,29 @@ def etcd_turns_into_coracle():
         site.follower.set_clock(site.clock, DAY_NS)
 
 
+def a_restore_within_a_probe():
+    """The old revision must not begin a timeline of the new history."""
+    with open_site() as site:
+        site.follower.stop()
+        link = Relay(site.member)
+        link.events["Status"] = lambda: (site.restore(), wait_one_history([site.member]))
+        site.follower = site.follow(link.address)
+        site.follower.wait_for_log("took a base")
+        assert sorted(os.listdir(site.archive.place + "/timelines")) == ["0001", "0002"], site.follower.log_text()
+
+
+def a_quiet_stranger_is_no_restore():
+    with open_site() as site, Cluster(ETCD) as other:
+        stranger = site.follow(other.endpoints())
+        stranger.wait_for_log("took a base")
+        site.follower.stop()
+        site.follower = site.follow()
+        site.write(1)
+        stranger.stop()
+        assert "may both cover" in site.archive.refusal()
+
+
 if __name__ == "__main__":
     leave(run_cases([undo_with_the_old_directories, undo_with_a_salvage, an_archiver_has_gone_back,
-                     the_past_outlives_a_restore, etcd_turns_into_coracle], only=CASES))
+                     the_past_outlives_a_restore, etcd_turns_into_coracle, a_restore_within_a_probe,
+                     a_quiet_stranger_is_no_restore], only=CASES))

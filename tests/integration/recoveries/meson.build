@@ -4,7 +4,6 @@ process_tests += [
   ['recoveries-unmounted', 'essential', [recovery_sequences, 'restore', 'unmounted']],
   ['recoveries-undo', 'ordinary', [recovery_sequences, 'pitr', 'shortcut:2:interrupted', 'undo:1:far:day']],
   ['recoveries-going-back', 'ordinary', [recovery_sequences, 'bump', 'put_back', 'etcd', 'revert_one:2:far']],
-  ['recoveries-within-probe', 'ordinary', [files('within_probe_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, backup_exe]],
   ['recoveries-seeded', 'search', [recovery_sequences, '--seed', '1']],
 ]
 foreach part : range(6)
