@@ -173,11 +173,11 @@ void store_frame_again(struct storage_store *self)
 }
 
 /* A segment costs five syncs in turn. If those are slow, the store falls behind the log, and then
- * writes longer segments. Half of one fits into the spares, so a full disk can still clean it.
+ * writes longer segments. Half of one fits into a spare, so a full disk can still clean it.
  * Returns 0 if the usual size will do. */
 static uint64_t longer_segment_bytes(const struct storage_store *self)
 {
-    uint64_t bytes = MIN(store_segment_bytes(self) * STORE_SPARES * 2, SEGMENT_BYTES_LARGE);
+    uint64_t bytes = MIN(store_segment_bytes(self) * 2, SEGMENT_BYTES_LARGE);
     uint64_t free_bytes = 0;
     if (!self->disk_full && self->tail && tail_is_filling(self->tail))
         (void)io_free_room(self->fs, self->dir, &free_bytes).code;

@@ -420,11 +420,11 @@ static unsigned segments_after_burst(size_t tail_bytes_max, uint64_t disk_bytes)
 static void a_store_that_is_behind_seals_fewer_segments(void **state)
 {
     unsigned usual = segments_after_burst(0, 0);
-    assert_in_range(segments_after_burst(1 << 20, 0), usual / 4, usual / 4 + 1);
-    assert_int_equal(segments_after_burst(1 << 20, 4 << 20), usual);
+    assert_in_range(segments_after_burst(1 << 20, 0), usual / 2, usual / 2 + 1);
+    assert_int_equal(segments_after_burst(1 << 20, 2 << 20), usual);
 }
 
-/* The compaction leaves about a third of the first segment, which needs both spares. */
+/* The compaction leaves about a third of the first segment, which needs most of a spare. */
 static void a_full_disk_cleans_longer_segments(void **state)
 {
     struct disk *disk = disk_new(&no_hooks, 1);
@@ -434,7 +434,7 @@ static void a_full_disk_cleans_longer_segments(void **state)
     fixture_sweep(fixture, revlog_table(fixture->log)->segments[0]->name.last * 4 / 5);
     for (unsigned retries = 0; retries < 10; retries++)
         fixture_run(fixture, true);
-    assert_in_range(revlog_table(fixture->log)->segments[0]->end, 32 << 10, 64 << 10);
+    assert_in_range(revlog_table(fixture->log)->segments[0]->end, 16 << 10, 32 << 10);
     fixture_assert_log(fixture, fixture->model.seq);
     fixture_free(fixture, disk);
 }
