@@ -218,12 +218,14 @@ static bool has_waited_too_long(const struct flow *self, const struct flow_write
     uint64_t time_ms = flow_write_time_ms(write);
     uint64_t spare_ms = time_ms - MIN(self->window.latency_ms, time_ms * 7 / 8);
     return self->held_at_ms >= self->held_from_ms + FLOW_BURST_MS &&
-           now_ms > write->arrived_ms + spare_ms * 3 / 4;
+           now_ms > write->arrived_ms + spare_ms * 5 / 6;
 }
 
 void flow_failed(struct flow *self, struct flow_write *write, uint64_t now_ms)
 {
-    if (write->place == FLOW_HELD && has_waited_too_long(self, write, now_ms))
+    /* While an older write still has time, this one's client was merely impatient. */
+    if (write->place == FLOW_HELD && write == flow_turns_oldest(turns_of(self, write)) &&
+        has_waited_too_long(self, write, now_ms))
         self->overloaded_until_ms = now_ms + OVERLOAD_MS;
     if (write->place == FLOW_IN_FLIGHT && now_ms >= write->due_ms) {
         write->flight_bytes /= 2; /* its true latency is longer, and is never learnt */

@@ -473,9 +473,26 @@ static void a_short_deadline_among_separate_bursts_refuses_nobody(void **ctx)
     assert_int_equal(failures(&m.clients[0]), 0);
 }
 
+static void a_short_deadline_beside_a_patient_import_is_no_overload(void **ctx)
+{
+    struct model m;
+    model_init(&m, 1);
+    m.kb_per_s = 10000;
+    m.clients[0] = (struct client){.bytes = 400000, .timeout_ms = 60000, .per_s = 25, .burst = 96};
+    m.clients[1] = (struct client){.bytes = 200000, .timeout_ms = 400, .per_s = 1};
+    for (unsigned i = 0; i < 15; i++) {
+        model_run(&m, 1000);
+        assert_false(flow_is_overloaded(&m.flows[0], m.now_ms));
+    }
+    model_finish(&m);
+    assert_true(m.clients[1].outcome.refused > 0);
+    assert_int_equal(failures(&m.clients[0]), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_short_deadline_beside_a_patient_import_is_no_overload),
         cmocka_unit_test(a_short_deadline_among_separate_bursts_refuses_nobody),
         cmocka_unit_test(overload_hurts_its_sender_and_wastes_no_work),
         cmocka_unit_test(refusals_end_with_the_overload_even_if_syncs_are_slow_by_then),
