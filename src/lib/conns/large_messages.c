@@ -176,8 +176,9 @@ static void make_way(struct large_message *message)
 {
     struct client_conns *set = message->conn->set;
     struct large_bound *bound = lock(set);
-    if (!bound->is_paused && bound->aside_bytes + message->bytes <= bound->aside_bytes_max &&
-        next_waiting(bound)) {
+    bool has_room =
+        !bound->aside_bytes || bound->aside_bytes + message->bytes <= bound->aside_bytes_max;
+    if (!bound->is_paused && has_room && next_waiting(bound)) {
         message->is_aside = true;
         bound->aside_bytes += message->bytes;
         bound->used_bytes -= message->bytes;

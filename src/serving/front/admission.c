@@ -12,8 +12,10 @@
 
 /* A small message may pass the bound on bytes, or large writes that wait at the core would hold up
  * all reads, locks and leases. For that, one request is allowed for each SMALL_SHARE_BYTES of it.
- */
+ * A decoded transaction can be many times as large as its message. So beyond twice the bound, only
+ * tiny messages pass. */
 #define SMALL_MESSAGE_BYTES 2048
+#define TINY_MESSAGE_BYTES  256
 #define SMALL_SHARE_BYTES   ((size_t)8 << 10)
 /* An HTTP body up to this size is never refused. */
 #define SMALL_BODY_BYTES ((size_t)64 << 10)
@@ -100,9 +102,11 @@ static bool has_room(struct front *front, size_t message_bytes, bool has_waited)
     size_t items = item_load(front), max_bytes = bounds->requests.max_bytes;
     if (items >= bounds->request_items.max_bytes)
         return false;
-    return has_bytes(front, message_bytes, has_waited) ||
-           (message_bytes <= SMALL_MESSAGE_BYTES &&
-            items / BOUND_ITEM_BYTES < max_bytes / SMALL_SHARE_BYTES);
+    if (has_bytes(front, message_bytes, has_waited))
+        return true;
+    bool is_far_over = share_requests(front) >= 2 * max_bytes;
+    return message_bytes <= (is_far_over ? TINY_MESSAGE_BYTES : SMALL_MESSAGE_BYTES) &&
+           items / BOUND_ITEM_BYTES < max_bytes / SMALL_SHARE_BYTES;
 }
 
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */

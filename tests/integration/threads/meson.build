@@ -5,7 +5,8 @@ pausing_at_views = {'build': 'threads', 'env': {'CORACLE_PAUSES': '1'}}
 sharing = [files('sharing_test.py'), etcd_exe, disk_fault]
 sharing_limits = sharing + ['a_stalled_upload_holds_up_nobody', 'a_stalled_upload_makes_way_for_other_threads',
   'large_writes_wait_before_the_core', 'one_connection_gets_more_than_its_threads_part', 'sorts_take_turns',
-  'stalled_streams_hold_up_nobody', 'an_overtaken_upload_keeps_its_turn']
+  'stalled_streams_hold_up_nobody', 'an_overtaken_upload_keeps_its_turn',
+  'one_stalled_upload_of_any_size_is_set_aside', 'short_transactions_pass_the_limit_only_so_far']
 process_tests += [
   ['threads-resources', 'essential', [files('resources_test.py'), etcd_exe], {'fronts': 32}],
   ['threads-large-writes', 'ordinary', [files('large_writes_test.py'), etcd_exe, bench_exe, disk_fault],

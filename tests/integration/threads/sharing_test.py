@@ -92,6 +92,14 @@ def a_stalled_upload_holds_up_nobody():
         assert stalled.can_finish()
 
 
+def one_stalled_upload_of_any_size_is_set_aside():
+    cluster, member = lone("--max-request-bytes=%d" % (16 * MIB), memory_mib=128)
+    with cluster, Client(member) as client:
+        stalled = StalledPut(member, value_bytes=12000000)
+        client.kv.Put(LARGE_PUT, timeout=PATIENCE_S)
+        assert stalled.can_finish()
+
+
 def stalled_streams_hold_up_nobody():
     """However few threads there are. Together, the streams leave too little for the large write."""
     cluster, member = lone(memory_mib=128, threads=1)
@@ -128,6 +136,24 @@ def large_writes_wait_before_the_core():
             fault.clear()
         assert read.result().count == 1
         assert all(put.result() for put in puts)
+
+
+def short_transactions_pass_the_limit_only_so_far():
+    """Each takes over ten times its size once decoded. If all were admitted, none of the places for reads would be left."""
+    txn = rpc.TxnRequest(compare=[rpc.Compare(key=b"k")] * 120,
+                         failure=[rpc.RequestOp(request_put=rpc.PutRequest(key=bytes([n]))) for n in range(120)])
+    cluster, member = lone(memory_mib=128)
+    fault = Fault(member, DISK_FAULT, "member/wal")
+    with cluster, client_at_each_thread(member) as (reader, *writers):
+        reader.put(b"k")
+        fault.set(stall=SYNC)
+        try:
+            txns = [writer.kv.Txn.future(txn, timeout=PATIENCE_S) for _ in range(35) for writer in writers]
+            wait_for(lambda: member.metric(PUTS_READ.replace("Put", "Txn")) >= len(txns), "all have been read")
+            assert reader.get(b"k", serializable=True).kvs
+        finally:
+            fault.clear()
+        assert all(call.result() for call in txns)
 
 
 def one_connection_gets_more_than_its_threads_part():
@@ -193,4 +219,5 @@ if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 leave(run_cases([a_stalled_upload_holds_up_nobody, a_stalled_upload_makes_way_for_other_threads, large_writes_wait_before_the_core,
                  one_connection_gets_more_than_its_threads_part, sorts_take_turns, an_idle_member_gives_its_spares_back,
-                 stalled_streams_hold_up_nobody, an_overtaken_upload_keeps_its_turn], only=ONLY))
+                 stalled_streams_hold_up_nobody, an_overtaken_upload_keeps_its_turn,
+                 one_stalled_upload_of_any_size_is_set_aside, short_transactions_pass_the_limit_only_so_far], only=ONLY))
