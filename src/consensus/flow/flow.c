@@ -218,7 +218,7 @@ static bool has_waited_too_long(const struct flow *self, const struct flow_write
     uint64_t time_ms = flow_write_time_ms(write);
     uint64_t spare_ms = time_ms - MIN(self->window.latency_ms, time_ms * 7 / 8);
     return self->held_at_ms >= self->held_from_ms + FLOW_BURST_MS &&
-           now_ms > write->arrived_ms + spare_ms * 5 / 6;
+           now_ms > write->arrived_ms + spare_ms - MIN(spare_ms / 4, time_ms / 10);
 }
 
 void flow_failed(struct flow *self, struct flow_write *write, uint64_t now_ms)
