@@ -409,6 +409,17 @@ err export_db(const struct export_options *options, const char *file, struct are
     return e;
 }
 
+/* Bitnami's image runs etcd as another user even if the container is root's. A member that has run
+ * as root has left log files that this user cannot open. */
+static err hand_over(struct exporting *self)
+{
+    const char *member = arena_printf(self->arena, "%s/member", self->options->data_dir);
+    err e = offline_give_contents(IO_CWD, member, 2);
+    if (err_ok(e) && *self->options->wal_dir)
+        e = offline_give_contents(IO_CWD, self->options->wal_dir, 0);
+    return e.code ? refuse(self, e, "cannot give root's files to the owner of their folder") : OK;
+}
+
 err export_run(const struct export_options *options, struct arena *arena, const char **ret_reason)
 {
     struct exporting *self = exporting_new(options, arena, ret_reason);
@@ -429,6 +440,8 @@ err export_run(const struct export_options *options, struct arena *arena, const 
         if (e.code)
             (void)refuse(self, e, "cannot remove this server's store");
     }
+    if (err_ok(e))
+        e = hand_over(self);
     if (e.code && !*ret_reason)
         *ret_reason = err_text(e);
     return e;

@@ -49,6 +49,39 @@ static err give_away(int file, int dir, const char *name)
     return fchown(file, owner.uid, owner.gid) == 0 ? OK : ERR_ACCESS;
 }
 
+static err give_entry(int dir, const char *name, unsigned depth)
+{
+    struct stat found;
+    if (fstatat(dir, name, &found, AT_SYMLINK_NOFOLLOW) != 0)
+        return ERR_ACCESS;
+    if (!S_ISDIR(found.st_mode) && !S_ISREG(found.st_mode))
+        return OK;
+    int file = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (file < 0)
+        return ERR_ACCESS;
+    err e = give_away(file, dir, name);
+    if (err_ok(e) && S_ISDIR(found.st_mode) && depth > 0)
+        e = offline_give_contents(file, ".", depth - 1);
+    (void)close(file);
+    return e;
+}
+
+err offline_give_contents(int parent, const char *name, unsigned depth)
+{
+    struct stat folder;
+    if (geteuid() != 0 || fstatat(parent, name, &folder, 0) != 0 || folder.st_uid == 0)
+        return OK;
+    int dir;
+    TRY(io_open(&io_fs_real, parent, name, IO_READ | IO_DIRECTORY, 0, &dir));
+    struct io_names names AUTO(io_names_done) = {0};
+    err e = io_list(&io_fs_real, dir, &names);
+    for (size_t i = 0; err_ok(e) && i < names.count; i++)
+        if (strcmp(names.names[i].text, OFFLINE_LOST_AND_FOUND) != 0)
+            e = give_entry(dir, names.names[i].text, depth);
+    io_close(&io_fs_real, dir);
+    return e;
+}
+
 static err owned_open(void *ctx, int dir, const char *name, unsigned flags, unsigned mode,
                       int *ret_file)
 {
