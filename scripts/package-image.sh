@@ -54,7 +54,8 @@ install -d "$rootfs/opt/bitnami/scripts/etcd" "$rootfs/opt/bitnami/etcd/bin"
 for folder in bitnami/etcd bitnami/etcd/data opt/bitnami/etcd opt/bitnami/etcd/conf opt/bitnami/etcd/certs opt/bitnami/etcd/data; do
     install -d -m 775 "$rootfs/$folder" # user 1001 has the group root
 done
-for link in scripts/etcd/entrypoint.sh scripts/etcd/run.sh scripts/etcd/healthcheck.sh etcd/bin/etcd; do
+for link in scripts/etcd/entrypoint.sh scripts/etcd/run.sh scripts/etcd/healthcheck.sh \
+    scripts/etcd/preupgrade.sh scripts/etcd/prestop.sh etcd/bin/etcd; do
     ln -s /usr/local/libexec/start.sh "$rootfs/opt/bitnami/$link"
 done
 ln -s /usr/local/bin/etcdctl /usr/local/bin/etcdutl "$rootfs/opt/bitnami/etcd/bin"

@@ -13,28 +13,61 @@ is_on() { [[ ${1,,} =~ ^(1|true|yes)$ ]]; }
 ctl() { env -i $bin/etcdctl --endpoints "unix://$private/socket" "$@" 2>&1; }
 type_password() { ctl "$@" <<<"$password"$'\n'"$password"; }
 
+# A test such as -d also fails below a folder that this user cannot search, and a member would then start empty.
+exists() {
+    local answer
+    answer=$(LC_ALL=C stat -- "$1" 2>&1) && return
+    [[ $answer = *": No such file or directory" || $answer = *": Not a directory" ]] ||
+        refuse "user $UID cannot look into ${1%/*}: ${answer##*: }; give it to that user (chown -R), or do not mount it"
+    return 1
+}
+
+has_settings() {
+    exists $settings || return
+    [[ -f $settings ]] || { say "ignoring $settings, which is no file; check the source of its mount" && return 1; }
+    [[ -s $settings ]] || say "$settings is empty, but still overrides all variables, also the data directory"
+}
+
 read_files() {
+    local LC_ALL=C mark=$'\xef\xbb\xbf' utf16=$'\xff\xfe|\xfe\xff'
+    local unseen=$'[[:space:][:cntrl:]]|\xc2\xa0|\xe2\x80\x8b|\xe3\x80\x80'"|$mark"
+    local suspect="^($unseen|$utf16)|($unseen)\$|^[\"'].*[\"']\$|"$'[\r\n]'
     for name in ALLOW_NONE_AUTHENTICATION ETCD_{ROOT_PASSWORD,ON_K8S,DISASTER_RECOVERY,START_FROM_SNAPSHOT} \
         ETCD_{NAME,LOG_LEVEL,{LISTEN,ADVERTISE}_CLIENT_URLS,{LISTEN,INITIAL_ADVERTISE}_PEER_URLS} \
         ETCD_{INITIAL_CLUSTER{,_STATE,_TOKEN},{,PEER_}AUTO_TLS,{CERT,KEY,TRUSTED_CA}_FILE,CLIENT_CERT_AUTH}; do
         local file=${name}_FILE value
         [[ ${!file-} ]] || continue
         value=$(cat -- "${!file}") || value=
+        if [[ $name != ETCD_ROOT_PASSWORD ]]; then # clients may read the same file, so a password stays as it is
+            [[ ! $value =~ ^($utf16) ]] || refuse "$file names a file in UTF-16; save it as UTF-8"
+            [[ ! $value =~ ^($unseen)+ ]] || value=${value#"${BASH_REMATCH[0]}"}
+            [[ ! $value =~ ($unseen)+$ ]] || value=${value%"${BASH_REMATCH[0]}"}
+        fi
         [[ $value ]] || refuse "$file must name a file that user $UID can read, with a value"
+        [[ ! $value =~ $suspect ]] ||
+            say "the file of $file has a byte order mark, outer spaces, quotes or a line break; they count as part of the value"
         export "$name=$value"
         unset "$file"
     done
 }
 
+find_early_data() {
+    [[ ! ${ETCD_DATA_DIR-} ]] || return 0
+    if exists $early_data/member || { [[ -w $early_data ]] && grep -q " $early_data " /proc/mounts; }; then
+        export ETCD_DATA_DIR=$early_data
+    fi
+}
+
 set_defaults() {
+    find_early_data
     export ETCD_LISTEN_CLIENT_URLS=${ETCD_LISTEN_CLIENT_URLS:-http://0.0.0.0:2379}
     export ETCD_ADVERTISE_CLIENT_URLS=${ETCD_ADVERTISE_CLIENT_URLS:-http://127.0.0.1:2379}
     # Their early releases use ETCD_DATA_DIR and later ones ignore it, so only the volumes tell what is meant.
     if [[ ${ETCD_DATA_DIR:=$data} = "$data" || $ETCD_DATA_DIR -ef $data ]]; then
         ETCD_DATA_DIR=$data
-    elif [[ -d $ETCD_DATA_DIR/member ]]; then
-        [[ ! -d $data/member ]] || refuse "both $ETCD_DATA_DIR and $data hold a member; move the unused one away"
-    elif [[ -d $data/member ]] || grep -qE ' /bitnami(/etcd(/data)?)? ' /proc/mounts ||
+    elif exists "$ETCD_DATA_DIR/member"; then
+        ! exists $data/member || refuse "both $ETCD_DATA_DIR and $data hold a member; move the unused one away"
+    elif exists $data/member || grep -qE ' /bitnami(/etcd(/data)?)? ' /proc/mounts ||
         ! mkdir -p -- "$ETCD_DATA_DIR" || [[ ! -w $ETCD_DATA_DIR ]]; then
         say "ignoring ETCD_DATA_DIR, as Bitnami's image does; the data is in $data"
         ETCD_DATA_DIR=$data
@@ -43,18 +76,49 @@ set_defaults() {
 }
 
 check_variables() {
-    for name in ETCD_ON_K8S ETCD_DISASTER_RECOVERY; do
-        ! is_on "${!name-}" || refuse "$name belongs to Bitnami's chart; use Coracle's Helm chart, or remove it"
-    done
+    ! is_on "${ETCD_DISASTER_RECOVERY-}" ||
+        refuse "ETCD_DISASTER_RECOVERY would neither save nor restore snapshots; use Coracle's Helm chart, or turn it off"
     for name in "${!ETCD_CFG_@}"; do
         [[ ! ${!name} ]] || refuse "$name is not supported; rename it to ${name/_CFG/}, or put it into $settings"
     done
-    ! is_on "${ETCD_START_FROM_SNAPSHOT-}" || [[ -d $ETCD_DATA_DIR/member ]] ||
+}
+
+check_start() {
+    ! is_on "${ETCD_START_FROM_SNAPSHOT-}" || exists "$ETCD_DATA_DIR/member" ||
         refuse "ETCD_START_FROM_SNAPSHOT restores nothing; first run: etcdutl snapshot restore FILE --data-dir $data"
-    [[ ! -f $settings || ! ${ETCD_INITIAL_CLUSTER-} ]] || grep -qF -- "$ETCD_INITIAL_CLUSTER" $settings ||
+    [[ ! ${ETCD_INITIAL_CLUSTER-} ]] || ! has_settings || grep -qF -- "$ETCD_INITIAL_CLUSTER" $settings ||
         refuse "ETCD_INITIAL_CLUSTER has no effect beside $settings; set initial-cluster there"
     [[ $password ]] || is_on "${ALLOW_NONE_AUTHENTICATION-}" ||
         refuse "set ETCD_ROOT_PASSWORD, or ALLOW_NONE_AUTHENTICATION=yes to serve anonymous clients"
+    # Their later charts leave the state to their script. Two added Pods could bootstrap a second cluster.
+    ! is_on "${ETCD_ON_K8S-}" || [[ ${ETCD_INITIAL_CLUSTER-} != *,* || ${ETCD_INITIAL_CLUSTER_STATE-} ]] ||
+        exists "$ETCD_DATA_DIR/member" ||
+        refuse "this Pod has no data; set ETCD_INITIAL_CLUSTER_STATE to existing or new, or use Coracle's Helm chart"
+}
+
+exec_client() { # URLs, and etcdctl's command
+    local urls=$1 flags
+    shift
+    [[ $urls != https* ]] || set -- "$@" --cert="${ETCD_CERT_FILE-}" --key="${ETCD_KEY_FILE-}" --cacert="${ETCD_TRUSTED_CA_FILE-}"
+    [[ $urls != https* || ${ETCD_TRUSTED_CA_FILE-} ]] || set -- "$@" --insecure-skip-tls-verify
+    [[ ! $password ]] || export ETCDCTL_USER=root ETCDCTL_PASSWORD=$password
+    read -ra flags <<<"${ETCD_EXTRA_AUTH_FLAGS-}"
+    exec $bin/etcdctl --endpoints "$urls" "$@" "${flags[@]}"
+}
+
+# The chart's hook runs before any Pod is replaced. Its ETCD_INITIAL_CLUSTER has the future Pods, with client URLs.
+check_upgrade() {
+    local pods=${ETCD_INITIAL_CLUSTER:?} wanted members
+    check_variables
+    ! has_settings || refuse "$settings would override the chart's variables; move its settings to extraEnvVars"
+    [[ ! $password ]] || check_password
+    sleep "${ETCD_PREUPGRADE_START_DELAY:-0}"
+    pods=${pods//,/$'\n'}
+    wanted=$(cut -d = -f 1 <<<"$pods" | sort | paste -sd ,)
+    members=$(exec_client "$(cut -d = -f 2- <<<"$pods" | paste -sd ,)" member list -w simple |
+        awk -F ', ' '{print $3}' | sort | paste -sd ,) || refuse "the members cannot be listed; see above"
+    [[ $members = "$wanted" ]] ||
+        refuse "the cluster has the members $members, but replicaCount asks for $wanted; to scale, use Coracle's Helm chart"
 }
 
 check_password() { # the member's flags
@@ -94,9 +158,6 @@ enable_authentication() { # the member's flags
 
 read_files
 password=${ETCD_ROOT_PASSWORD-}
-if [[ -d $early_data/member ]] || { [[ -w $early_data ]] && grep -q " $early_data " /proc/mounts; }; then
-    export ETCD_DATA_DIR=${ETCD_DATA_DIR:-$early_data}
-fi
 case ${0##*/} in
 entrypoint.sh)
     set_defaults
@@ -105,15 +166,27 @@ entrypoint.sh)
 run.sh)
     set_defaults
     check_variables
-    [[ ! -f $settings ]] || set -- --config-file $settings "$@"
+    check_start
+    ! has_settings || set -- --config-file $settings "$@"
     ;;
 healthcheck.sh)
     url=${ETCD_ADVERTISE_CLIENT_URLS:-http://127.0.0.1:2379}
-    [[ $url != https* ]] || set -- --cert="${ETCD_CERT_FILE-}" --key="${ETCD_KEY_FILE-}" --cacert="${ETCD_TRUSTED_CA_FILE-}"
-    [[ $url != https* || ${ETCD_TRUSTED_CA_FILE-} ]] || set -- "$@" --insecure-skip-tls-verify
-    [[ ! $password ]] || export ETCDCTL_USER=root ETCDCTL_PASSWORD=$password
-    read -ra flags <<<"${ETCD_EXTRA_AUTH_FLAGS-}"
-    exec $bin/etcdctl --endpoints "${url%%,*}" "$@" "${flags[@]}" endpoint health
+    exec_client "${url%%,*}" endpoint health "$@"
+    ;;
+preupgrade.sh)
+    check_upgrade
+    exit
+    ;;
+prestop.sh) # theirs removes the member, which nothing here would add again
+    exit
+    ;;
+etcd)
+    find_early_data
+    # `docker exec` skips the entry point. A member that has skipped it too has etcd's default directory.
+    if [[ ${1-} = doctor && ! -d ${ETCD_NAME:-default}.etcd ]]; then
+        set_defaults
+        ! has_settings || export ETCD_CONFIG_FILE=$settings
+    fi
     ;;
 esac
 unset ETCD_ROOT_PASSWORD

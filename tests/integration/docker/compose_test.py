@@ -5,6 +5,7 @@
 """
 import contextlib
 import threading
+import time
 from pathlib import Path
 
 from harness.programs import run
@@ -80,6 +81,17 @@ def swarm():
         assert ctl("get", "key") == "key\nvalue\n"
         docker("stack", "rm", "stack")
         poll(lambda: not members(), "the members' end")
+
+    # The manual's setting, and an update that replaces all three at once.
+    Path("unchecked.yaml").write_text(Path("swarm.yaml").read_text().replace("  image:", "  healthcheck: {disable: true}\n  image:"))
+    for image in (OURS, SHELL):
+        old, began = set(members()), time.monotonic()
+        docker("stack", "deploy", "--resolve-image=never", "-c", "unchecked.yaml", "stack", environment={"IMAGE": image})
+        poll(lambda old=old: old.isdisjoint(members()) and ctl("get", "key") == "key\nvalue\n", "an answer of " + image)
+        print(f"without the check, {image} answers {time.monotonic() - began:.0f} s after the deploy", flush=True)
+        poll(lambda: len(members()) == 3, "three members")
+        assert not any(inspect(member)["State"].get("Health") for member in members())
+    docker("stack", "rm", "stack")
 
 
 def first_request():
@@ -212,7 +224,7 @@ def bitnami_refusals():
     password, settings = "--env=ETCD_ROOT_PASSWORD=hidden", f"--volume={Path.cwd()}/etcd.yml:/opt/bitnami/etcd/conf/etcd.yaml"
     for remedy, *options in (
             ["ALLOW_NONE_AUTHENTICATION=yes"],
-            ["Helm chart", password, "--env=ETCD_ON_K8S=yes"],
+            ["Helm chart", password, "--env=ETCD_ON_K8S=yes", "--env=ETCD_INITIAL_CLUSTER=a=http://a:2380,b=http://b:2380"],
             ["Helm chart", password, "--env=ETCD_DISASTER_RECOVERY=True"],
             ["snapshot restore", password, "--env=ETCD_START_FROM_SNAPSHOT=yes"],
             ["rename it to ETCD_NAME", password, "--env=ETCD_CFG_NAME=a"],
@@ -228,6 +240,7 @@ def bitnami_refusals():
         said = docker("run", "--rm", "--network=none", *options, BITNAMI, status=1).stderr
         assert remedy in said and "hidden" not in said, (options, said)
     assert "etcd Version" in docker("run", "--rm", "--network=none", password, BITNAMI, "etcd", "--version").stdout
+    docker("run", "--rm", "--network=none", BITNAMI, "sh", "-c", "cd ../scripts/etcd && ./prestop.sh && test -x preupgrade.sh")
 
 
 def ctl_in(name, *words):
