@@ -11,8 +11,9 @@
 const struct io_fs *offline_fs(void);
 /* From now on, everything that root makes through offline_fs gets this owner instead. */
 void offline_fs_set_owner(struct owner owner);
-/* Applies offline_fs's rule to what root has left below a directory, so many levels deep. It follows
- * no link there, and does nothing unless the caller is root and the directory is somebody else's. */
+/* Applies offline_fs's rule to what root has left below a directory, so many levels deep. It
+ * follows no link there, and does nothing unless the caller is root and the directory is somebody
+ * else's. */
 MUST err offline_give_contents(int parent, const char *name, unsigned depth);
 
 /* The bytes written through offline_fs so far. Thread: any. */

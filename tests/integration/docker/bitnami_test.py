@@ -93,7 +93,7 @@ def a_closed_folder_is_not_empty():
 
 def the_doctor_sees_the_members_settings():
     with Container() as box, box.serving(START, OPEN):
-        said = box.run(["/etcd", "doctor"], OPEN, status=None).stdout
+        said = box.run(["/etcd", "doctor", "--write-out=json"], OPEN | {"ETCD_NAME": "default"}, status=None).stdout
         assert said and "lost-data" not in said, said
         box.path(SETTINGS).write_text("misspelt: 1\n")
         assert "misspelt" in box.run(["/etcd", "doctor"], OPEN, status=None).stdout
