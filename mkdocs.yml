@@ -5,11 +5,6 @@ site_dir: dist/site
 use_directory_urls: false
 hooks: [scripts/docs/site_hooks.py]
 
-# The other files at the top of docs/ only forward paths that earlier releases print.
-exclude_docs: |
-  /*.md
-  !/README.md
-
 strict: true
 validation:
   omitted_files: warn

@@ -17,9 +17,6 @@ from site_hooks import navigation
 
 INTERNALS = sorted(ROOT.glob("docs/internals/**/*.md"))
 INDEX = ROOT / "docs/README.md"
-# Messages and shipped files of 0.1.0 to 0.3.0 print these paths.
-FORWARDS = [ROOT / f"docs/{name}.md" for name in ("ansible", "configuration", "containers", "drills", "helm",
-                                                  "mixed-authentication", "monitoring", "production", "security", "upkeep")]
 
 
 def prose(page):
@@ -33,7 +30,7 @@ def anchors(page):
 
 
 def links():
-    for page in [INDEX, *PAGES, *INTERNALS, *FORWARDS]:
+    for page in [INDEX, *PAGES, *INTERNALS]:
         for path, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#?([^)]*)\)", prose(page)):
             target = page.parent / (path or page.name)
             if not target.exists() or (anchor and anchor not in anchors(target)):
@@ -46,7 +43,7 @@ def links():
 def index():
     """The site's navigation is made from the index, so this checks both."""
     listed = [uri for section in navigation().values() for entry in section for uri in entry.values()]
-    for page in sorted(set(ROOT.glob("docs/**/*.md")) - {INDEX, *FORWARDS}):
+    for page in sorted(set(ROOT.glob("docs/**/*.md")) - {INDEX}):
         if listed.count(str(page.relative_to(INDEX.parent))) != 1:
             yield "%s needs one row in docs/README.md or docs/internals/README.md" % page.relative_to(ROOT)
 
