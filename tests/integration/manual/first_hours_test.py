@@ -54,7 +54,7 @@ def packages(reader):
 
 def repository(reader):
     builder, admin = reader.hosts["builder"], reader.hosts["admin"]
-    publish, subscribe = blocks("install.md", "Publish a signed apt repository")
+    publish, subscribe = blocks("releasing.md", "Publish a signed apt repository")
     builder.write("/root/.gnupg/gpg.conf", "batch\npinentry-mode loopback\npassphrase secret\n")  # nobody types it
     enter(builder, *publish)
     builder.sh("apt install -y busybox && systemd-run -p Type=forking busybox httpd -h /srv/www")

@@ -11,7 +11,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 PAGES = [ROOT / name for name in ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "SECURITY.md")]
 MANUAL = [page for page in sorted(ROOT.glob("docs/*/*.md")) if page.parent.name != "internals"]
-PAGES += MANUAL
+PAGES += [*MANUAL, ROOT / "docs/internals/releasing.md"]
 assert len({page.name for page in PAGES}) == len(PAGES), "the ledger names a page without its folder"
 THIS_TEST = pathlib.Path(sys.argv[0]).resolve()
 NOT_COMMANDS = ("c", "json", "text", "yaml")
