@@ -79,16 +79,40 @@ stop() {
     done
 }
 
+log_end() { # name
+    echo "--- $data/$1.log ends with"
+    tail -5 "$data/$1.log" || true
+}
+
+# Only the last line counts, because the log also holds earlier starts.
+why_it_exited() { # name
+    error=$(sed -nE '$s/^\{"level":"fatal".*"error":"(([^"\\]|\\.)*)".*/\1/p' "$data/$1.log" |
+        sed 's/\\\(["\\]\)/\1/g')
+    if [ -n "$error" ]; then
+        printf '%s: %s\nIts log: %s\n' "$1" "$error" "$data/$1.log"
+    else
+        log_end "$1"
+    fi
+}
+
+# If a member has exited, the others' logs would only hide its reason.
 give_up() { # message
-    echo "quickstart: $1" >&2
+    echo "quickstart: $1"
+    all_run=true
     for member in $members; do
-        name=${member%%:*}
-        echo "--- $data/$name.log ends with" >&2
-        tail -5 "$data/$name.log" >&2 || true
+        if stopped "${member%%:*}"; then
+            all_run=false
+            why_it_exited "${member%%:*}"
+        fi
     done
+    if $all_run; then
+        for member in $members; do
+            log_end "${member%%:*}"
+        done
+    fi
     stop
     exit 1
-}
+} >&2
 
 start() { # name, client port, peer port
     name=$1

@@ -23,6 +23,10 @@ sed -n '/To use them/,$s/^    //p' said >advice
 sh -e advice
 scripts/quickstart.sh clean >&2
 """
+HOLD_A_PORT = """import socket, subprocess
+with socket.create_server(("", 22380)):
+    exit(subprocess.call("PATH=$PATH:/usr/sbin; ip link set lo up; scripts/quickstart.sh", shell=True))
+"""
 
 
 def libraries_are_preloaded(work):
@@ -35,18 +39,34 @@ def libraries_are_preloaded(work):
         assert set(expected) <= set(re.findall("/.*", mapped)), mapped
 
 
+def make_checkout(checkout):
+    (checkout / "scripts").mkdir(parents=True)
+    shutil.copy(ROOT / "scripts/quickstart.sh", checkout / "scripts")
+    for link, target in {"build": BUILD, "scripts/deps.sh": "/bin/true", "scripts/build.sh": "/bin/true"}.items():
+        (checkout / link).symlink_to(target)
+
+
 def the_advice_of_the_quickstart_can_be_pasted(work):
     if run(*APART, "true", status=None).returncode:
         skip_part("the quickstart: no namespaces")
         return
     for checkout in work / "my sources", work / "Ann's $ources":
-        (checkout / "scripts").mkdir(parents=True)
-        shutil.copy(ROOT / "scripts/quickstart.sh", checkout / "scripts")
-        for link, target in {"build": BUILD, "scripts/deps.sh": "/bin/true", "scripts/build.sh": "/bin/true"}.items():
-            (checkout / link).symlink_to(target)
+        make_checkout(checkout)
         assert run(*APART, "sh", "-ec", FOLLOW_ADVICE, cwd=checkout).stdout == "OK\n"
+
+
+def the_quickstart_names_a_port_in_use(work):
+    if run(*APART, "true", status=None).returncode:
+        skip_part("the quickstart: no namespaces")
+        return
+    checkout = work / "busy port"
+    make_checkout(checkout)
+    said = run(*APART, sys.executable, "-c", HOLD_A_PORT, cwd=checkout, status=1).stderr
+    assert "infra2: listen tcp 127.0.0.1:22380: bind: address already in use" in said, said
+    assert '"level"' not in said, said
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-odd-path-") as scratch:
-        run_cases([libraries_are_preloaded, the_advice_of_the_quickstart_can_be_pasted], Path(scratch).resolve())
+        run_cases([libraries_are_preloaded, the_advice_of_the_quickstart_can_be_pasted, the_quickstart_names_a_port_in_use],
+                  Path(scratch).resolve())
