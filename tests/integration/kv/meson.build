@@ -4,6 +4,7 @@ process_tests += [
   ['kv-history', 'quick', [files('history_test.py'), etcd_exe, '--seed', '1', '--calls', '1500']],
   ['kv-history-one-thread', 'ordinary', [files('history_test.py'), etcd_exe, '--seed', '2', '--calls', '1500'],
     {'fronts': 0}],
+  ['kv-request-fields', 'quick', [files('request_fields_test.py'), proto_descriptor_set]],
   ['kv-gateway', 'quick', [files('gateway_test.py'), etcd_exe]],
   ['kv-mass-deletion', 'ordinary', [files('mass_deletion_test.py'), etcd_exe], {'fronts': 32}],
   ['kv-answers', 'ordinary', [files('answers_test.py'), etcd_exe, bench_exe], {'fronts': 32}],
