@@ -94,7 +94,8 @@ static void judge_backups(const struct review *self, const struct host_facts *ho
     else if (!backups->has_snapshot)
         review_say(self, FINDING_UNKNOWN, "backup", host->name,
                    TEXT(self, "no snapshot of this host in %s", backups->folder),
-                   "Unless backups go elsewhere, run `systemctl enable --now etcd-backup.timer`.");
+                   "Unless backups go elsewhere, run `systemctl enable --now etcd-backup.timer`. "
+                   "If cron should take them, write each % in its line as \\%.");
     else if (backups->age_s > backups->age_max_s)
         review_say(self, FINDING_WARN, "backup", host->name,
                    TEXT(self, "the newest snapshot in %s is %s old", backups->folder,

@@ -62,7 +62,7 @@ err snapshot_file_glance(struct snapshot_file *self, const char *path, struct ar
     if (e.code) {
         *ret_reason = is_compressed(bytes_of(self->map, self->map_bytes))
                           ? "invalid database: the file is compressed; unpack it first"
-                          : "invalid database";
+                          : "invalid database: the file is truncated, damaged or not a snapshot";
         snapshot_file_close(self);
         return ERR_CORRUPT;
     }

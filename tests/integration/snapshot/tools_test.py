@@ -273,7 +273,7 @@ def check_errors(ours, directory):
     open(torn, "wb").write(data[:4096 * 2])
     refused("Error: snapshot missing hash but --skip-hash-check=false", 1, bare, "--data-dir", target)
     refused("Error: expected sha256 [", 1, bad, "--data-dir", target)
-    refused("Error: invalid database", 1, torn, "--data-dir", target)
+    refused("Error: invalid database: the file is truncated", 1, torn, "--data-dir", target)
     for packer in gzip, lzma:
         open(bad, "wb").write(packer.compress(data))
         refused("Error: invalid database: the file is compressed", 1, bad, "--data-dir", target)
