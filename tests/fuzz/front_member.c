@@ -300,7 +300,8 @@ void lone_member_free(struct lone_member *self)
     const struct admission *credit = &self->front->admission;
     CHECK(credit->request_count == 0 && credit->request_bytes == 0);
     CHECK(credit->waiting_bytes == 0 && credit->resting_bytes == 0);
-    CHECK(self->sort_room.used_bytes == 0 && self->front->remembering_walks == 0);
+    CHECK(self->sort_room.small.used_bytes == 0 && self->sort_room.large.used_bytes == 0);
+    CHECK(self->front->remembering_walks == 0);
     CHECK(front_conn_count(self->front) == 0);
     io_workers_free(self->workers);
     password_pool_free(self->passwords);
