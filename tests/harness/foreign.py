@@ -38,7 +38,7 @@ KUBERNETES = "kubernetes-server=1.34.3"
 SEAWEEDFS = "seaweedfs=4.18"
 MINIO = "minio-server=2025.01.20.14.49.07"
 HELM = "kubernetes-helm=3.19"
-PREVIOUS_COMMIT = "8e56dcf"  # of the previous release, 0.6.0
+PREVIOUS_COMMIT = "8dfdf80"  # of the previous release, 0.6.1
 PREVIOUS = "coracle-" + PREVIOUS_COMMIT
 
 # build(folder) fills an empty folder; `result` is the path in it that tests use; `key` returns bytes to hash.
@@ -305,7 +305,8 @@ RECIPES = {
     "coracle-b46ba1e": our_release("b46ba1e", "etcd-backup"),
     "coracle-6631ab3": our_release("6631ab3", "etcd-backup"),
     "coracle-9ad6997": our_release("9ad6997", "etcd-backup"),
-    "coracle-8e56dcf": our_release("8e56dcf", "etcd-backup"),
+    "coracle-8e56dcf": our_release("8e56dcf", "etcd-backup")._replace(ordinary=True),
+    "coracle-8dfdf80": our_release("8dfdf80", "etcd-backup"),
 }
 IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "etcd-3.7-symbols", "zookeeper", "consul", "eslint"}
 
