@@ -173,7 +173,7 @@ class Release:
         before = self.uids()
         for number in numbers:
             api(f"{self.path}pods/{self.name}-{number}?gracePeriodSeconds=1", method="DELETE")
-        wait(lambda: not {before[number] for number in numbers} & set(self.uids().values()), "the Pods' end")
+        wait(lambda: not {before.get(number) for number in numbers} & set(self.uids().values()), "the Pods' end")
 
     def lose(self, *numbers):
         for number in numbers:
