@@ -7,10 +7,11 @@
                      [--raw FILE]
 
 Every module in MODULES brings groups of measurements, and their rows of the table.
-A group starts fresh members on loopback, with their directories on one filesystem, side by side
-in time: ours, other, ours, other, … Figures are medians over the rounds, and the spread is that of
-the rounds' ratios. With several numbers of fronts, the ratio is that of the worst. A load generator
-of ours shares the machine with the members; what it costs is printed too.
+A group starts members on loopback, with their directories on one filesystem. The programs take
+turns (pairs.py): in the plain groups and in `busiest` 25 short ones, in the others three whole runs.
+Figures are medians over the rounds. The ratio is the median of the rounds' ratios, and the spread
+gives their quartiles. With several numbers of fronts, the ratio is that of the worst. A load
+generator of ours shares the machine with the members; what it costs is printed too.
 """
 import argparse
 import json
@@ -40,19 +41,23 @@ import secure
 import proxied
 import renewals
 import space
+import tail
 import undelete
 import upkeep
 import usage
 import users
 import watches
-from measure import ROOT, Bench, Figures, Row, sync_times_s, wait_for_disk
+from measure import ROOT, Bench, Figures, Row, sync_times_s
+from pairs import Side, has_short_turns, ratios, spread, take_turns
 
 from harness import foreign
 from harness.verdict import leave
 
 OTHER = "other"
+SHORT_ROUNDS, WHOLE_ROUNDS = 25, 3
 MODULES = [
     plain,
+    tail,
     everyday,
     busiest,
     control_plane,
@@ -120,12 +125,6 @@ def figure(value: float | None, unit: str) -> str:
     return "%s %s" % ("{:,.0f}".format(value) if value >= 1000 else "%.3g" % value, unit)
 
 
-def spread(ours: list[float], other: list[float]) -> str:
-    """Of the rounds' ratios, or of our figures if the other server has none."""
-    values = [a / b for a, b in zip(ours, other, strict=False) if b] or ours
-    return "%.3g to %.3g" % (min(values), max(values)) if len(values) > 1 else ""
-
-
 def table_line(row: Row, results: dict[str, list[Figures]]) -> list[str] | None:
     rounds = {side: [r[row.key] for r in results[side] if row.key in r] for side in results}
     if not any(rounds.values()):
@@ -137,14 +136,16 @@ def table_line(row: Row, results: dict[str, list[Figures]]) -> list[str] | None:
     if not medians:
         return [*line, "–", "", row.goal(), ""]
     worst = (min if row.more_is_better or row.unit == "/s" else max)(medians, key=lambda side: medians[side])
-    met = row.met(medians[worst], other)
-    return [*line, "%.3f" % (medians[worst] / other) if other else "–", spread(rounds[worst], rounds[OTHER]),
+    pairs = ratios(row.key, results[worst], results[OTHER])
+    ratio = statistics.median(pairs) if pairs else None
+    met = row.met(medians[worst], ratio)
+    return [*line, "–" if ratio is None else "%.3f" % ratio, spread(pairs or rounds[worst]),
             row.goal(), "" if met is None else "met" if met else "**short**"]
 
 
-def table(results: dict[str, list[Figures]]) -> None:
+def table(results: dict[str, list[Figures]], other: str) -> None:
     ours = [side for side in results if side != OTHER]
-    print("| work | etcd | %s | ratio | spread | goal | |" % " | ".join(ours))
+    print("| work | %s | ratio | spread | goal | |" % " | ".join([other, *ours]))
     print("| --- | ---: |%s ---: | ---: | --- | --- |" % (" ---: |" * len(ours)))
     for row in ROWS:
         if line := table_line(row, results):
@@ -155,7 +156,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--quick", action="store_true", help="short loads, one round")
     parser.add_argument("--rounds", type=int)
-    parser.add_argument("--seconds", type=int, help="of each load")
+    parser.add_argument("--seconds", type=int, help="of each load, except in short turns")
     parser.add_argument("--groups", default=",".join(name for name in GROUPS if name not in NAMED),
                         help="of: %s; availability stands for all that begin with sick_" % ", ".join(GROUPS))
     parser.add_argument("--fronts",
@@ -172,46 +173,43 @@ def main() -> None:
     groups = args.groups.replace("availability", ",".join(availability.GROUPS)).split(",")
     for name in set(groups) - GROUPS.keys():
         parser.error("there is no group " + name)
-    rounds = args.rounds or (1 if args.quick else 3)
+    short_rounds, rounds = (args.rounds or (1 if args.quick else usual) for usual in (SHORT_ROUNDS, WHOLE_ROUNDS))
     bench = Bench(args.bench, args.ctl, args.switch, args.slow_sync, args.quick)
     bench.seconds = args.seconds or bench.seconds
     if args.other is None:
         args.other = newest_etcd()
-    sides = ({"Coracle, %s fronts" % count: (args.ours, count) for count in args.fronts.split(",")} if args.fronts
-             else {"Coracle": (args.ours, os.environ.get("CORACLE_FRONTS", ""))})
+    fronts = (args.fronts or os.environ.get("CORACLE_FRONTS", "")).split(",")
+    sides = {"Coracle, %s fronts" % count if args.fronts else "Coracle": Side(args.ours, count) for count in fronts}
     results: dict[str, list[Figures]] = {side: [] for side in (*sides, OTHER)}
     if args.other:
-        sides[OTHER] = args.other, ""
-    failures = []
+        sides[OTHER] = Side(args.other, fronts[0])
+    failures: dict[str, list[str]] = {group: [] for group in groups}
     for group in groups:
-        for turn in range(1 if group in ONCE else rounds):
-            for side, (binary, fronts) in sides.items():
-                os.environ["CORACLE_FRONTS"] = fronts
-                print("%s, round %d: %s" % (group, turn + 1, side), file=sys.stderr)
-                wait_for_disk()
-                try:
-                    results[side].append(GROUPS[group](binary, bench, args.quick))
-                except (AssertionError, foreign.Unavailable) as e:
-                    failures.append("%s, %s: %s" % (group, side, e))
-                    print("  failed: %s" % e, file=sys.stderr)
+        bench.rounds = 1 if group in ONCE else short_rounds if has_short_turns(GROUPS[group]) else rounds
+        print(group, end=" ", file=sys.stderr, flush=True)
+        for turn in take_turns(GROUPS[group], sides, bench, args.quick, failures[group]):
+            print(end=".", file=sys.stderr, flush=True)
+            for side, figures in turn.items():
+                results[side].append(figures)
+        print(file=sys.stderr)
     print("Machine: %s, %s cores, Linux %s; fdatasync of 4 KiB %.0f µs (median)." % (
         cpu_model(), os.cpu_count(), platform.release(), statistics.median(sync_times_s()) * 1e6))
-    print("Other: %s. Medians of %d rounds, %d s each. The load generator's own CPU: %.1f µs a"
+    print("Medians of %d short turns, or of %d rounds with loads of %d s. The load generator's own CPU: %.1f µs a"
           " request (median over all loads).\n" % (
-              release(args.other), rounds,
-              bench.seconds, statistics.median(bench.own_cpu_us or [0])))
+              short_rounds, rounds, bench.seconds, statistics.median(bench.own_cpu_us or [0])))
     if args.quick:
         print("Short (--quick): a tenth of the keys in million, snapshot and growth, a fifth in compaction, "
-              "3,000 leases, a quarter of the Pods, half of the calls in busiest.\n")
-    table(results)
-    for failure in failures:
-        print("\nFailed: %s" % failure.split("\n")[0])
+              "3,000 leases, a quarter of the Pods.\n")
+    table(results, release(args.other))
+    for group, texts in failures.items():
+        for text in texts:
+            print("\nFailed: %s, %s" % (group, text.split("\n")[0]))
     if args.raw:
         about = {"ours": release(args.ours), "other": release(args.other), "rounds": rounds, "seconds": bench.seconds,
                  "machine": "%s, %s cores" % (cpu_model(), os.cpu_count())}
         with open(args.raw, "w") as f:
             json.dump({"about": about, **results}, f, indent=1)
-    leave(1 if failures else 0)
+    leave(1 if any(failures.values()) else 0)
 
 
 if __name__ == "__main__":

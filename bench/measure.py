@@ -10,6 +10,7 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Generator, Iterator
 from dataclasses import dataclass
 from typing import Any, Callable
 
@@ -19,10 +20,12 @@ from harness.cluster import Cluster, Member, http_get
 from harness.waiting import wait_for
 
 MEGABYTE_KIB = 1000 * 1000 / 1024
+TURN = {"warm_up": 0.2, "duration": 0.5}  # in seconds
 
 Figures = dict[str, float]  # by the key of their row
 Report = dict[str, float]  # what etcd-bench prints
-Group = Callable[[str, "Bench", bool], Figures]  # takes the server's path, and whether to be quick
+Turns = Generator[Figures, None, None]  # of a group whose members stay up while the other programs take their turns
+Group = Callable[[str, "Bench", bool], Figures | Turns]  # takes the server's path, and whether to be quick
 
 
 @dataclass
@@ -41,13 +44,11 @@ class Row:
             return "%s %g %s" % (sign, self.limit, self.unit)
         return "" if self.ratio is None else "%s %.3g ×" % (sign, self.ratio)
 
-    def met(self, ours: float, other: float | None) -> bool | None:
-        if self.limit is not None:
-            return ours >= self.limit if self.more_is_better else ours <= self.limit
-        if self.ratio is None or other is None:
+    def met(self, ours: float, ratio: float | None) -> bool | None:
+        value, goal = (ratio, self.ratio) if self.limit is None else (ours, self.limit)
+        if value is None or goal is None:
             return None
-        want = other * self.ratio
-        return ours >= want if self.more_is_better else ours <= want
+        return value >= goal if self.more_is_better else value <= goal
 
 
 @dataclass
@@ -64,6 +65,7 @@ class Bench:
         self.switch = switch
         self.slow_sync = slow_sync
         self.seconds = 2 if quick else 5
+        self.rounds = 1
         self.own_cpu_us: list[float] = []
 
     def begin(self, members: list[Member], **options: Any) -> Load:
@@ -96,6 +98,10 @@ class Bench:
     def run(self, members: list[Member], **options: Any) -> Report:
         """One load on the members; its report."""
         return self.wait(self.begin(members, **options))
+
+    def turns(self, members: list[Member], **options: Any) -> Iterator[Report]:
+        """A short load for each round."""
+        return (self.run(members, **TURN | options) for _ in range(self.rounds))
 
 
 def sync_times_s(count: int = 200, pause_s: float = 0) -> list[float]:

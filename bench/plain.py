@@ -3,8 +3,9 @@ import time
 from functools import partial
 from pathlib import Path
 
-from live import revision_of
-from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, healthy_since, leader, memory_kib
+from live import BIG_QUOTA, revision_of
+from measure import (MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, Turns, healthy_since, leader,
+                     memory_kib)
 
 ROWS = [
     Row("put_cpu", "Put, one member, 50 × 20, 256 B: CPU", "µs", ratio=1 / 5),
@@ -45,24 +46,17 @@ ROWS = [
 ]
 
 
-def group_one(binary: str, bench: Bench, quick: bool) -> Figures:
-    figures = {}
-    with Cluster(binary, 1) as cluster:
-        load = partial(bench.run, cluster.members)
-        load(kind="put", sequential=True, total=10000, warm_up=0)
-        # Reads first: what a long history costs the other's reads is no part of this figure.
-        reads: dict[str, dict[str, bool]] = {"range": {}, "serial": {"serializable": True}}
-        for key, options in reads.items():
-            report = load(kind="range", **options)
-            figures[key + "_cpu"] = report["cpu_us"]
-            figures[key + "_rate"] = report["per_second"]
-        put = load(kind="put")
-        figures["put_cpu"] = put["cpu_us"]
-        figures["put_rate"] = put["per_second"]
-        figures["put_p99"] = put["p99_us"] / 1e3
-        figures["txn_cpu"] = load(kind="txn")["cpu_us"]
-        figures["mixed_cpu"] = load(kind="mixed")["cpu_us"]
-    return figures
+def group_one(binary: str, bench: Bench, quick: bool) -> Turns:
+    # Reads first: what a long history costs the other's reads is no part of this figure.
+    loads: dict[str, dict[str, object]] = {
+        "range": {"kind": "range"}, "serial": {"kind": "range", "serializable": True},
+        "put": {"kind": "put"}, "txn": {"kind": "txn"}, "mixed": {"kind": "mixed"}}
+    with Cluster(binary, 1, BIG_QUOTA) as cluster:
+        bench.run(cluster.members, kind="put", sequential=True, total=10000, warm_up=0)
+        for key, options in loads.items():
+            for report in bench.turns(cluster.members, **options):
+                yield {key + "_cpu": report["cpu_us"], key + "_rate": report["per_second"],
+                       key + "_p99": report["p99_us"] / 1e3}
 
 
 def has_separate_fronts(member: Member) -> bool:
@@ -74,41 +68,45 @@ def main_thread_cpu_us(member: Member) -> float:
         return int(f.read().split()[0]) / 1e3
 
 
-def group_three(binary: str, bench: Bench, quick: bool) -> Figures:
-    with Cluster(binary, 3) as cluster:
+def group_three(binary: str, bench: Bench, quick: bool) -> Turns:
+    load = {"kind": "put", "connections": 51, "streams": 20}
+    with Cluster(binary, 3, BIG_QUOTA) as cluster:
         leading = leader(cluster)
         before_us = main_thread_cpu_us(leading)
-        report = bench.run(cluster.members, kind="put", connections=51, streams=20)
-        figures = {"three_rate": report["per_second"], "three_cpu": report["cpu_us"],
-                   "three_memory": sum(map(memory_kib, cluster.members)) / 3 / MEGABYTE_KIB}
+        bench.run(cluster.members, **load)
+        figures = {"three_memory": sum(map(memory_kib, cluster.members)) / 3 / MEGABYTE_KIB}
         if has_separate_fronts(leading):
             figures["three_core"] = (main_thread_cpu_us(leading) - before_us) / revision_of(leading)
-        return figures
+        yield figures
+        for report in bench.turns(cluster.members, **load):
+            yield {"three_rate": report["per_second"], "three_cpu": report["cpu_us"]}
 
 
-def group_hundred(binary: str, bench: Bench, quick: bool) -> Figures:
+def group_hundred(binary: str, bench: Bench, quick: bool) -> Turns:
+    with Cluster(binary, 3, BIG_QUOTA) as cluster:
+        turns = partial(bench.turns, cluster.members, kind="put", connections=9, streams=11)
+        for report in turns():
+            yield {"hundred_rate": report["per_second"], "hundred_p99": report["p99_us"] / 1e3}
+        for report in turns(rate=2000):
+            yield {"paced_p99": report["p99_us"] / 1e3, "paced_p50": report["p50_us"] / 1e3}
+
+
+def group_single(binary: str, bench: Bench, quick: bool) -> Turns:
     with Cluster(binary, 3) as cluster:
-        load = partial(bench.run, cluster.members, kind="put", connections=9, streams=11)
-        full, paced = load(), load(rate=2000)
-        return {"hundred_rate": full["per_second"], "hundred_p99": full["p99_us"] / 1e3,
-                "paced_p99": paced["p99_us"] / 1e3, "paced_p50": paced["p50_us"] / 1e3}
+        for report in bench.turns([leader(cluster)], watch=cluster.members, kind="put", connections=1, streams=1):
+            yield {"single_p50": report["p50_us"] / 1e3, "single_cpu": report["cpu_us"]}
 
 
-def group_single(binary: str, bench: Bench, quick: bool) -> Figures:
-    with Cluster(binary, 3) as cluster:
-        report = bench.run([leader(cluster)], watch=cluster.members, kind="put", connections=1, streams=1)
-        return {"single_p50": report["p50_us"] / 1e3, "single_cpu": report["cpu_us"]}
-
-
-def group_follower(binary: str, bench: Bench, quick: bool) -> Figures:
+def group_follower(binary: str, bench: Bench, quick: bool) -> Turns:
     with Cluster(binary, 3) as cluster:
         bench.run(cluster.members, kind="put", sequential=True, total=10000, warm_up=0)
         leading = leader(cluster)
         follower = next(m for m in cluster.members if m is not leading)
-        load = partial(bench.run, [follower], watch=cluster.members, kind="range", connections=10)
-        report = load(streams=10)
-        return {"follower_rate": report["per_second"], "follower_cpu": report["cpu_us"],
-                "follower_tenfold_rate": load(streams=100)["per_second"]}
+        turns = partial(bench.turns, [follower], watch=cluster.members, kind="range", connections=10)
+        for report in turns(streams=10):
+            yield {"follower_rate": report["per_second"], "follower_cpu": report["cpu_us"]}
+        for report in turns(streams=100):
+            yield {"follower_tenfold_rate": report["per_second"]}
 
 
 def list_cpu_ms(binary: str, bench: Bench, keys: int) -> float:

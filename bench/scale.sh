@@ -13,6 +13,7 @@
 #   save      the time and the size of a snapshot
 #   wear      bytes at the device for each byte written
 #   churn     the writes that a disk sustains
+#   tail      the slowest of 2,000 small writes a second, with compactions
 #
 #   links     small writes beside large ones on long links
 #   overload  a modest client beside more writes than the disks can take

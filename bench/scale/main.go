@@ -24,6 +24,7 @@ var experiments = map[string]func(){
 	"join":  join,
 	"large": large,
 	"save":  save,
+	"tail":  tail,
 	"wear":  wear,
 
 	"lists":     coldLists,

@@ -35,12 +35,12 @@ func (t *tally) time(call func() error) {
 	t.errors[err.Error()[max(0, len(err.Error())-28):]]++
 }
 
-func (t *tally) at(percent int) float64 {
+func (t *tally) at(percent float64) float64 {
 	if len(t.ms) == 0 {
 		return 0
 	}
 	slices.Sort(t.ms)
-	return t.ms[(len(t.ms)-1)*percent/100]
+	return t.ms[int(float64(len(t.ms)-1)*percent/100)]
 }
 
 func (t *tally) String() string {

@@ -3,6 +3,8 @@
 package main
 
 import (
+	"context"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -73,4 +75,21 @@ func churn() {
 		say("%s: %.1f MB/s: %v; %v; %d MB on disk", what, float64(t.good*size)/span*2/1e6, &t, m.disk.counts.minus(before), m.disk.usedMB())
 		goal(t.failed == 0 && t.at(100) < 1000, "no write waits for a second")
 	}
+}
+
+// The slowest of small writes at a modest rate, on three members with compactions.
+func tail() {
+	c := newCluster(3, 2, false)
+	defer c.end()
+	c.setDisks(chosenSpeed(gp3))
+	leader, _ := c.roles()
+	var t tally
+	ctx := within(option("seconds", 60))
+	go compactEvery(ctx, leader.Client, 15)
+	t.offer(ctx, option("rate", 2000), func() error {
+		_, err := leader.Put(context.Background(), podKey(rand.IntN(10000)), value(256))
+		return err
+	})()
+	say("p99.9 %.1f ms: %v; the leader %v", t.at(99.9), &t, leader.disk.counts)
+	goal(t.failed == 0, "no write fails")
 }

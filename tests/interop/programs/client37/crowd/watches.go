@@ -70,6 +70,26 @@ func fanOut() figures {
 	return result
 }
 
+// oneStream writes a key for which the same client has `count` watchers, and awaits all their events.
+func oneStream() figures {
+	ctx, client := context.Background(), dial()
+	watches := make([]clientv3.WatchChan, *count)
+	for i := range watches {
+		watches[i] = client.Watch(ctx, "shared")
+	}
+	go inParallel(*callers, func(int) {
+		for range *total / *callers {
+			must(client.Put(ctx, "shared", string(make([]byte, valueBytes))))
+		}
+	})
+	inParallel(*count, func(n int) {
+		for events := 0; events < *total; {
+			events += len(receive(watches[n]).Events)
+		}
+	})
+	return figures{"events": float64(*total * *count)}
+}
+
 // history watches all keys from the first revision, until it has had `count` events or the time is
 // up. Meanwhile another client starts watches at the newest revision and times their first event.
 func history() figures {
