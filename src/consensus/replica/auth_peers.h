@@ -86,7 +86,8 @@ struct auth_peers {
 };
 
 void auth_peers_init(struct replica *self, const struct replica_config *config);
-/* After each normal entry. */
+/* Before and after each normal entry. */
+void auth_peers_begin(struct replica *self, uint64_t request_id);
 void auth_peers_applied(struct replica *self, uint64_t request_id, err result);
 /* Rule 5, for an entry's data. */
 bool auth_peers_refuse(const struct replica *self, struct bytes data);

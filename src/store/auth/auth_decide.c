@@ -1,6 +1,7 @@
 #include "auth/auth_decide.h"
 
 #include "auth/auth_role.h"
+#include "auth/permission_tree.h"
 #include "auth/shared_table.h"
 #include "auth/v2_keys.h"
 #include "base/check.h"
@@ -16,8 +17,9 @@
 struct decision {
     const struct auth_view *view;
     const struct auth_caller *caller;
-    const struct auth_user *user; /* NULL: the caller is no user */
-    int64_t writable_lease;       /* judged already; the puts of a transaction often share one */
+    const struct auth_user *user;  /* NULL: the caller is no user */
+    int64_t writable_lease;        /* judged already; the puts of a transaction often share one */
+    struct permission_tree *trees; /* one for each access; NULL: inverted ranges need no tree */
 };
 
 static struct decision decision_of(const struct auth_view *view, const struct auth_caller *caller)
@@ -73,6 +75,15 @@ static bool reaches_end(const struct auth_range *range, const struct mvcc_span *
     return span->kind == MVCC_SPAN_RANGE && bytes_compare(range->end, span->end) >= 0;
 }
 
+static err need_inverted(const struct decision *self, enum auth_access access,
+                         struct auth_range range)
+{
+    struct permission_tree *tree = &self->trees[access];
+    if (!tree->nodes)
+        permission_tree_init(tree, self->view, self->user, access);
+    return permission_tree_permits_inverted(tree, range) ? OK : ERR_PERMISSION_DENIED;
+}
+
 /* Ranges of different roles may cover a span together, as long as they leave no gap. */
 static err need_span(const struct decision *self, enum auth_access access, struct mvcc_span span)
 {
@@ -81,6 +92,8 @@ static err need_span(const struct decision *self, enum auth_access access, struc
         return ERR_PERMISSION_DENIED;
     if (!self->view->enabled || self->user->is_root)
         return OK;
+    if (self->trees && span.kind == MVCC_SPAN_RANGE && bytes_compare(span.end, span.key) <= 0)
+        return need_inverted(self, access, (struct auth_range){span.key, span.end});
     const struct auth_range *range = range_at(self, access, span.key);
     while (range && !reaches_end(range, &span))
         range = range_at(self, access, range->end);
@@ -173,6 +186,30 @@ static err decide_txn(struct decision *self, const Etcdserverpb__TxnRequest *txn
         }
     }
     return OK;
+}
+
+static bool may_write(const Etcdserverpb__TxnRequest *txn)
+{
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i] : txn->failure[i - txn->n_success];
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN
+                ? may_write(op->request_txn)
+                : op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
+            return true;
+    }
+    return false;
+}
+
+static err decide_outer_txn(struct decision self, const Etcdserverpb__TxnRequest *txn)
+{
+    struct permission_tree trees[AUTH_ACCESS_COUNT] = {0};
+    if (!self.caller->may_invert && may_write(txn))
+        self.trees = trees;
+    err e = decide_txn(&self, txn);
+    for (enum auth_access access = 0; access < AUTH_ACCESS_COUNT; access++)
+        permission_tree_done(&trees[access]);
+    return e;
 }
 
 static err decide_watch(const struct decision *self, const Etcdserverpb__WatchRequest *watch)
@@ -284,7 +321,7 @@ err auth_decide(const struct auth_view *view, const struct auth_caller *caller, 
     case AUTH_RULE_DELETE:
         return decide_delete(&self, MESSAGE(Etcdserverpb__DeleteRangeRequest));
     case AUTH_RULE_TXN:
-        return decide_txn(&self, MESSAGE(Etcdserverpb__TxnRequest));
+        return decide_outer_txn(self, MESSAGE(Etcdserverpb__TxnRequest));
     case AUTH_RULE_WATCH:
         return decide_watch(&self, MESSAGE(Etcdserverpb__WatchRequest));
     case AUTH_RULE_REVOKE:

@@ -31,7 +31,8 @@ static bool grants(const Authpb__Permission *permission, enum auth_access access
 static struct auth_range range_copy(const struct mvcc_span *span, uint8_t **at)
 {
     struct auth_range range = {.begin = bytes_of(*at, span->key.len)};
-    *at = mempcpy(*at, span->key.data, span->key.len);
+    if (span->key.len)
+        *at = mempcpy(*at, span->key.data, span->key.len);
     *(*at)++ = 0;
     if (span->kind == MVCC_SPAN_KEY) {
         range.end = bytes_of(range.begin.data, range.begin.len + 1);
@@ -67,24 +68,29 @@ static size_t ranges_merge(struct auth_range *ranges, size_t count)
 struct auth_role *auth_role_new(const Authpb__Role *stored, uint32_t slot)
 {
     size_t count = stored->n_keypermission;
-    size_t size = sizeof(struct auth_role) + AUTH_ACCESS_COUNT * count * sizeof(struct auth_range);
+    size_t range_count = count * AUTH_ACCESS_COUNT * 2;
+    size_t size = sizeof(struct auth_role) + range_count * sizeof(struct auth_range);
     for (size_t i = 0; i < count; i++)
         size += stored->keypermission[i]->key.len + 1 + stored->keypermission[i]->range_end.len;
     struct auth_role *self = malloc(size);
     CHECK(self);
     struct auth_range *ranges = (void *)(self + 1);
-    *self = (struct auth_role){.slot = slot, .ranges = {ranges, ranges + count}};
+    *self = (struct auth_role){.slot = slot,
+                               .ranges = {ranges, ranges + count},
+                               .grants = {ranges + 2 * count, ranges + 3 * count}};
 
-    uint8_t *keys = (void *)(ranges + AUTH_ACCESS_COUNT * count);
+    uint8_t *keys = (void *)(ranges + range_count);
     for (size_t i = 0; i < count; i++) {
         const Authpb__Permission *permission = stored->keypermission[i];
-        if (!auth_permission_is_valid(permission)) /* etcd before 3.4.25 stored these too */
-            continue;
         struct mvcc_span span = span_of(permission);
         struct auth_range range = range_copy(&span, &keys);
-        for (enum auth_access access = 0; access < AUTH_ACCESS_COUNT; access++)
-            if (grants(permission, access))
+        for (enum auth_access access = 0; access < AUTH_ACCESS_COUNT; access++) {
+            if (!grants(permission, access))
+                continue;
+            self->grants[access][self->grant_count[access]++] = range;
+            if (auth_permission_is_valid(permission)) /* etcd before 3.4.25 stored others too */
                 self->ranges[access][self->range_count[access]++] = range;
+        }
     }
     for (enum auth_access access = 0; access < AUTH_ACCESS_COUNT; access++)
         self->range_count[access] = ranges_merge(self->ranges[access], self->range_count[access]);

@@ -17,6 +17,9 @@ struct auth_role {
     uint32_t slot;
     struct auth_range *ranges[AUTH_ACCESS_COUNT];
     size_t range_count[AUTH_ACCESS_COUNT];
+    /* For permission_tree.h: as they are stored, with the invalid ones, and not merged. */
+    struct auth_range *grants[AUTH_ACCESS_COUNT];
+    size_t grant_count[AUTH_ACCESS_COUNT];
 };
 
 /* Whether a permission names any key. An end of one zero byte means all keys from `key` on. */

@@ -5,6 +5,7 @@ auth_src = files(
   'auth_index.c',
   'auth_role.c',
   'auth_tokens.c',
+  'permission_tree.c',
   'shared_table.c',
   'v2_keys.c',
 )

@@ -3,6 +3,7 @@
     with_etcd_test.py ETCD ETCDUTL VERSION
 """
 import os
+import random
 import shutil
 import sys
 
@@ -13,7 +14,7 @@ from harness.raw import number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from callers import DENIED, FLAGS, READWRITE, Caller, check_team, expect, lock_up, message, move_leader
+from callers import DENIED, FLAGS, READ, READWRITE, WRITE, Caller, check_team, expect, lock_up, message, move_leader
 
 
 def wait_version(member, version):
@@ -74,6 +75,45 @@ def checks_that_etcd_has_changed(ours, theirs, version):
         own.wait_for_log(warning)
 
 
+def ranges_of_any_shape(ours, theirs, version):
+    """Both members apply a transaction, or neither does. With an inverted range, all of a user's permissions count."""
+    rng, letters, outcomes = random.Random(1), "abcdefghijklmnopqrstuvwx", set()
+    with Cluster([ours, theirs], flags=FLAGS) as cluster:
+        wait_version(cluster.members[0], version)
+        root = lock_up(cluster.members[0])
+        roots = [root.at(member) for member in cluster.members]
+        root.add_user("team", (READWRITE, "z"))
+        # Only 3.7 orders permissions that begin at one key as we do.
+        begins = rng.choices(letters, k=18) if version == "3.7" else rng.sample(letters, 18)
+        for at in range(0, len(begins), 3):
+            root.add_role("%s-%d" % (rng.choice(letters), at), "team", *(
+                (rng.choice([READ, WRITE, READWRITE, READWRITE]), key, rng.choice([None, chr(ord(key) + rng.randint(1, 3))]))
+                for key in begins[at:at + 3]))
+            teams = [caller.log_in("team") for caller in roots]
+            for _ in range(25):
+                key, end = rng.choice(begins[:at + 3]), rng.choice(letters + "\0")
+                span = rng.choice([message(message(key, end)), message(None, None, message(key, end))])
+                txn = None, message(None, message("z", key + end)), span
+                refusals = {team.error("KV/Txn", *txn) for team in teams}
+                assert len(refusals) == 1, (key, end, refusals)
+                expect(*(caller.names("KV/Range", "z") for caller in roots))
+                outcomes.add((end <= key, *refusals))
+        expect(outcomes, {(is_inverted, refusal) for is_inverted in (False, True) for refusal in (None, DENIED)})
+        assert not cluster.members[0].log_lines("older releases of etcd apply")
+
+
+def inverted_range_of_0_6_1(ours, theirs):
+    """What that release acknowledges stays applied, also beside etcd."""
+    with Cluster([ours, foreign.program("coracle-8dfdf80") + "/etcd", theirs], flags=FLAGS) as cluster:
+        wait_version(cluster.members[0], "3.7")
+        root = lock_up(cluster.members[0])
+        root.add_user("team", (READWRITE, "m"), (READWRITE, "z"))
+        new, old, etcd = (root.at(member).log_in("team") for member in cluster.members)
+        txn = None, message(None, message("z", "kept")), message(message("z", "a"))
+        expect([team.error("KV/Txn", *txn) for team in (new, old, etcd)], [DENIED, None, DENIED])
+        assert b"kept" in new.names("KV/Range", "z")[0]
+
+
 def plain_password(ours, theirs):
     """Our member answers while it hashes a password of etcd 3.4. At this cost the hash would take days."""
     cluster = Cluster([ours, theirs], flags=FLAGS)
@@ -127,6 +167,9 @@ def main(ours, etcdutl, version):
     if version == "3.3":
         FLAGS.remove("--bcrypt-cost=4")
     one_cluster(ours, theirs, version)
+    ranges_of_any_shape(ours, theirs, version)
+    if version == "3.7":
+        inverted_range_of_0_6_1(ours, theirs)
     if version not in ("3.3", "3.7"):  # 3.3 has no HS256
         checks_that_etcd_has_changed(ours, theirs, version)
     if version == "3.4":
