@@ -400,6 +400,7 @@ void wal_log_finish(struct wal_log *self)
     if (self->plan.offset >= self->config.segment_bytes && self->plan.synced &&
         !err_ok(log_files_cut(self)))
         full_say(self, true);
+    log_files_after_sync(self);
 }
 
 void wal_log_mark(struct wal_log *self)

@@ -9,11 +9,13 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* A write is large from this part of a segment on: 62 KB, several times a journal commit. */
 #define LARGE_WRITE_PART 256
 #define MEAN_WRITES      16
 #define ZEROS_AHEAD_PART 64
+#define SPARE_PIECES     128
 
 void log_fatal(struct wal_log *self, const char *what, const char *name, err e)
 {
@@ -101,7 +103,7 @@ err log_files_before_write(struct wal_log *self)
     mean = (mean * (MEAN_WRITES - 1) + self->plan.bytes) / MEAN_WRITES;
     atomic_store_explicit(&self->mean_write_bytes, mean, memory_order_relaxed);
     uint64_t end = self->plan.offset + self->plan.bytes;
-    if (!self->lacks_zeros || end <= self->zeroed_to || writes_are_large(self))
+    if (end <= self->zeroed_to || writes_are_large(self))
         return OK;
     uint64_t to = end + self->config.segment_bytes / ZEROS_AHEAD_PART;
     self->zeroed_to = to < self->file_bytes ? to : self->file_bytes;
@@ -124,9 +126,9 @@ static err spare_zero(struct wal_log *self, int file)
     if (BUG(log_spare_not_zeroed))
         return io_sync(fs, file);
     /* Filesystems refuse this in several ways. If the disk is at fault, the writes fail too. */
-    self->spare_lacks_zeros = writes_are_large(self) &&
-                              err_ok(io_allocate(fs, file, IO_ALLOCATE_ZERO, 0, self->room_bytes));
-    if (!self->spare_lacks_zeros)
+    bool needs_writes = !err_ok(io_allocate(fs, file, IO_ALLOCATE_ZERO, 0, self->room_bytes));
+    self->spare_zeroed_to = needs_writes ? self->room_bytes : 0;
+    if (needs_writes)
         TRY(log_files_zero(fs, file, 0, self->room_bytes));
     return io_sync(fs, file);
 }
@@ -178,6 +180,24 @@ void log_files_spare_want(struct wal_log *self)
         io_workers_post(self->config.workers, &self->spare_job);
     else
         spare_work(&self->spare_job);
+}
+
+/* All members reach an offset at the same moment, so no quorum would hide a burst of zeros. They
+ * are therefore written in step with the open segment, from its first quarter to its last twelfth.
+ * Nothing waits for them: the spare reads as zeros anyway, and its head's sync reports a failure.
+ */
+void log_files_after_sync(struct wal_log *self)
+{
+    const struct io_fs *fs = self->config.fs;
+    if (atomic_load(&self->spare_state) != LOG_SPARE_READY || writes_are_large(self))
+        return;
+    uint64_t from = self->spare_zeroed_to;
+    uint64_t to = MIN(from + self->config.segment_bytes / SPARE_PIECES, self->room_bytes);
+    if (from == to || self->plan.offset < self->config.segment_bytes / 4 + from * 2 / 3)
+        return;
+    self->spare_zeroed_to = to;
+    if (err_ok(log_files_zero(fs, self->spare_file, from, to)))
+        (void)io_range(fs, self->spare_file, IO_RANGE_START, from, to - from).code;
 }
 
 /* ---- from one segment to the next ------------------------------------------------------------ */
@@ -288,9 +308,8 @@ err log_files_cut(struct wal_log *self)
         e = io_sync_dir(fs, self->dir);
     if (!err_ok(e))
         log_fatal(self, "naming a segment", to, e);
-    self->lacks_zeros =
-        atomic_load(&self->spare_state) != LOG_SPARE_TAKEN || self->spare_lacks_zeros;
-    self->zeroed_to = 0;
+    self->zeroed_to =
+        atomic_load(&self->spare_state) == LOG_SPARE_TAKEN ? self->spare_zeroed_to : 0;
     /* Only now may a new spare be made. Before the rename was durable, it could have become the
      * segment. */
     int taken = LOG_SPARE_TAKEN;

@@ -120,8 +120,7 @@ struct wal_log {
     struct mailbox_node *waiting, **waiting_end; /* taken, not yet written */
     struct mailbox_node *flying, **flying_end;   /* written, not yet finished */
     bool awaits_first_batch; /* the open segment is new, and the core does not know it yet */
-    bool lacks_zeros;        /* the open segment was made for large writes */
-    uint64_t zeroed_to;      /* and has got zeros up to here since */
+    uint64_t zeroed_to;      /* zeros were written into the open segment up to here */
     bool sync_wanted;
     bool snapshot_flies; /* `flying` holds a snapshot record */
     uint64_t write_ns;   /* when its writing began */
@@ -141,7 +140,7 @@ struct wal_log {
     uint64_t releases_unlinked;        /* under jobs_lock */
     _Atomic uint64_t mean_write_bytes; /* of the last few dozen writes */
     int spare_file;
-    bool spare_lacks_zeros;
+    uint64_t spare_zeroed_to; /* as zeroed_to */
     struct io_job spare_job;
 
     /* Sequence numbers for wal_log_drop_begin. The core sets the first two, a worker the last. */
@@ -185,9 +184,11 @@ MUST err log_files_grow(struct wal_log *self, uint64_t bytes);
 /* Closes the open segment, whose bytes are all synced, and opens the next one.
  * Fails: ERR_DISK_FULL, ERR_LIMIT (no descriptor), nothing changed then; all else is fatal. */
 MUST err log_files_cut(struct wal_log *self);
-/* Call before the plan is written. If writes have become small in a segment that was made for large
- * ones, this writes zeros ahead of them. Fails: as io_write. */
+/* Call before the plan is written. If small writes reach a part of the segment that was only
+ * allocated, this writes zeros ahead of them. Fails: as io_write. */
 MUST err log_files_before_write(struct wal_log *self);
+/* Call once the batches are reported. Writes a piece of the spare's zeros, if one is due. */
+void log_files_after_sync(struct wal_log *self);
 /* Starts to make a spare where one will be needed soon. */
 void log_files_spare_want(struct wal_log *self);
 /* Recycles or removes what an order names. Log's thread; done by a worker. */

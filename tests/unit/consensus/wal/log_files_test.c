@@ -250,6 +250,25 @@ static void only_small_writes_get_written_zeros(void **state)
     assert_int_equal(f->recovery.cut_bytes, 0);
 }
 
+/* A sync waits for all that the disk was given before. */
+static void the_zeros_of_a_spare_come_in_small_pieces(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t segment_bytes = f->config.segment_bytes;
+    f->fs.write = write_counted;
+    f->fs.allocate = zero_or_punch;
+    log_open(f);
+    zeros_written = 0;
+    for (uint64_t index = 1; index * 40 < 3 * segment_bytes; index++) {
+        uint64_t before = zeros_written;
+        submit_entry(f, index, 1, 20);
+        steps_run(f);
+        wal_log_release(f->log, index - 1);
+        assert_in_range(zeros_written - before, 0, segment_bytes / 32);
+    }
+    assert_true(zeros_written > 3 * segment_bytes);
+}
+
 static void evicted_entries_come_back(void **state)
 {
     struct fixture *f = *state;
@@ -329,6 +348,7 @@ int main(void)
         T(a_segment_that_ends_does_not_take_the_place_of_one_that_begins),
         T(a_long_life_with_workers),
         T(only_small_writes_get_written_zeros),
+        T(the_zeros_of_a_spare_come_in_small_pieces),
         T(evicted_entries_come_back),
         T(a_log_has_more_segments_than_descriptors),
         T(a_second_process_that_pauses_is_kept_out),
