@@ -6,6 +6,7 @@
 #include "mvcc/store.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Items shown to the output and not yet taken, at first; no more than fit one slice of output. */
 #define RING_ITEMS 64U
@@ -92,17 +93,37 @@ struct request *answer_request(const struct answer *self)
 
 /* ── Sending ────────────────────────────────────────────────────────────────────────────────── */
 
-/* Gives the item's bytes. A large value is shown in many frames, and is checked only for the last,
- * without which the client has no message. */
+/* Checks the bytes from `from` to `to` of a value that lies in several frames. */
+static err read_part(struct answer *self, const struct mvcc_view *view, uint64_t seq, size_t from,
+                     size_t to, struct mvcc_record *ret_record)
+{
+    struct mvcc_check *check = &self->check;
+    struct revlog_fault *fault = &self->range.fault;
+    /* After a short write, bytes are shown again. The old checksum vouches for those that have
+     * left, and a new one for the rest. */
+    if (check->seq == seq && check->bytes != from) {
+        TRY(mvcc_view_read_part(view, seq, SIZE_MAX, check, ret_record, fault));
+        *check = (struct mvcc_check){0};
+    }
+    return mvcc_view_read_part(view, seq, to, check, ret_record, fault);
+}
+
+/* Gives the item's bytes. Their check ends before the last one is shown, without which the client
+ * has no message. A large value meets too many short writes for a running checksum. */
 static err shown_blob(struct answer *self, const struct answer_walk *walk,
                       const struct mvcc_view *view, const struct answer_item *item, uint64_t offset,
                       const struct rpc_slice *slice, struct bytes *ret_blob)
 {
-    if (item->blob_bytes <= WHOLE_BYTES || walk->options.keys_only ||
-        offset + rpc_slice_room(slice) >= item->len)
+    uint64_t end = offset + rpc_slice_room(slice), head = item->len - item->blob_bytes;
+    bool is_large = item->blob_bytes > WHOLE_BYTES;
+    if (walk->options.keys_only || (end >= item->len && (is_large || offset == 0)) ||
+        revlog_is_in_tail(view->log, item->seq))
         return answer_item_blob(self, walk, view, item, ret_blob);
     struct mvcc_record record;
-    TRY(revlog_peek(view->log, item->seq, &record, &self->range.fault));
+    if (is_large || end <= head)
+        TRY(revlog_peek(view->log, item->seq, &record, &self->range.fault));
+    else
+        TRY(read_part(self, view, item->seq, MAX(offset, head) - head, end - head, &record));
     *ret_blob = record.blob;
     return OK;
 }
@@ -270,7 +291,7 @@ static err produce(void *ctx, struct rpc_slice *slice)
     if (self->range_open)
         mvcc_range_pause(&self->range);
     front_guard_leave(front);
-    return e;
+    return err_is(e, ERR_CORRUPT) && !self->of_write ? ERR_DECLINED : e;
 }
 
 /* Moves the taken place within its part by at most n bytes; returns how many. */
@@ -481,6 +502,7 @@ static bool answer_job(struct request *request)
         answer_fail(self, e);
         return false;
     }
+    self->has_fetched |= front_is_fetching_for(request);
     return self->measuring || front_is_fetching_for(request) || answer_send(self, view);
 }
 

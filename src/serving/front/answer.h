@@ -5,9 +5,10 @@
  * answer from literals and walks. A small answer is copied into a buffer and sent. A large one
  * becomes a data source, which reads the values when the socket takes them.
  *
- * A small answer's values are checked as they are copied. Those of a large one are checked before
- * it begins, because gRPC cannot give an error's text inside a message. Sending checks them again,
- * because a slow client leaves them time to be damaged; the call is then reset.
+ * Values are checked as they are copied or sent, because a slow client leaves them time to be
+ * damaged. gRPC cannot give an error's text inside a message, so measuring checks the values of a
+ * large answer too. It leaves out most of a long list, unless the store is known to be damaged:
+ * the reset of that call lets the client repeat it, and the repetition gets the text.
  *
  * A walk of keys alone takes them from the index, and reads no value.
  *

@@ -47,9 +47,10 @@ struct answer {
     struct answer_walk *measuring; /* being measured */
     struct mvcc_range range;       /* its walk, then the walk of the part being sent */
     bool range_open;
+    bool has_fetched;        /* measuring has waited for the disk */
     bool item_open;          /* the range has given it, and it is being looked at */
     struct answer_item item; /* this one */
-    struct mvcc_check check; /* of it */
+    struct mvcc_check check; /* of it; later of the value that is being shown */
     size_t looked_at;        /* keys since the last item */
     struct mvcc_pin pin;
     struct buf stripped; /* of the item that was given last */

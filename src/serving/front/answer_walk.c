@@ -16,6 +16,8 @@
 #define SEQS_MAX 16384
 /* A word is a seq, and above it the length of the blob: 0 if that does not fit. */
 #define WORD_BLOB_BYTES_MAX (UINT64_MAX / (MVCC_SEQ_MAX + 1))
+/* A shorter answer is framed at once, so damage that sending finds would close its connection. */
+#define CHECKED_AHEAD_BYTES ((size_t)256 << 10)
 /* Keys without an item that sending does not look at again. */
 #define GAP_KEYS 500
 /* Longer keys are sent from the log, so that a client that does not read holds no copies of them.
@@ -80,6 +82,18 @@ static bool may_stay_small(const struct answer *self, const struct answer_walk *
     return self->walk_bytes + walk->bytes + self->item.len <= ANSWER_SMALL_BYTES;
 }
 
+/* See answer.h. A write cannot be repeated, and the gateway cannot ask for a repetition.
+ * Beside a wait for the disk, a second check costs nothing. */
+static bool leaves_check_to_sending(const struct answer *self, const struct answer_walk *walk,
+                                    const struct mvcc_view *view)
+{
+    uint64_t now_ms = io_loop_now_ms(self->request->front->config.loop);
+    return self->walk_bytes + walk->bytes >= CHECKED_AHEAD_BYTES && !self->of_write &&
+           !self->request->exchange && !self->has_fetched && self->item.blob_bytes <= WHOLE_BYTES &&
+           !revlog_is_damaged(view->log, NULL) &&
+           revlog_is_resident(view->log, self->item.seq, now_ms);
+}
+
 static err key_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view)
 {
     struct mvcc_kv kv;
@@ -115,6 +129,8 @@ static err item_measure(struct answer *self, struct answer_walk *walk, const str
         walk->unchecked = walk->items + 1;
         return OK;
     }
+    if (leaves_check_to_sending(self, walk, view))
+        return OK;
     TRY(item_check(self, view, budget));
     *ret_done = self->check.bytes == item->blob_bytes;
     return OK;

@@ -87,8 +87,10 @@ err mvcc_view_read_part(const struct mvcc_view *self, uint64_t seq, size_t end,
         if (to == record.blob.len && check->crc != record.crc)
             check->seq = 0;
     }
-    if (check->seq != seq)
-        return mvcc_view_read(self, seq, ret_record, fault); /* says where it is */
+    if (check->seq != seq) {
+        TRY(mvcc_view_read(self, seq, &record, fault)); /* says where it is */
+        return ERR_CORRUPT; /* the kernel has since read a damaged page anew */
+    }
     *ret_record = record;
     return OK;
 }

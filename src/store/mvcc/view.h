@@ -94,7 +94,7 @@ struct mvcc_check {
     uint32_t crc; /* of these */
 };
 /* Reads a change, and adds its blob's bytes up to `end` to the running checksum. Damage shows only
- * at the blob's end, so a caller must pass none of them on before that.
+ * at the blob's end, so a caller must not complete a message before that.
  * Fails: as mvcc_view_read. */
 MUST err mvcc_view_read_part(const struct mvcc_view *self, uint64_t seq, size_t end,
                              struct mvcc_check *check, struct mvcc_record *ret_record,

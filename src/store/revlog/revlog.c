@@ -234,7 +234,7 @@ err revlog_peek_key(const struct revlog *self, uint64_t seq, struct mvcc_record 
     return record_of(self, seq, peek_ends, ret_record, fault);
 }
 
-static bool is_in_tail(const struct revlog *self, uint64_t seq)
+bool revlog_is_in_tail(const struct revlog *self, uint64_t seq)
 {
     const struct tail *tail = tail_of(self);
     return tail && seq >= tail_first(tail) && seq <= tail_last(tail);
@@ -245,7 +245,7 @@ err revlog_check_soon(const struct revlog *self, uint64_t seq, struct revlog_fau
     const struct segment *segment;
     struct mvcc_record record;
     uint32_t row;
-    if (is_in_tail(self, seq))
+    if (revlog_is_in_tail(self, seq))
         return OK;
     TRY(row_locate(self, seq, &segment, &row, fault));
     struct bytes place = segment_record_place(segment, row);
@@ -262,7 +262,7 @@ err revlog_prefetch(const struct revlog *self, uint64_t seq)
 {
     const struct segment *segment;
     uint32_t row;
-    if (is_in_tail(self, seq))
+    if (revlog_is_in_tail(self, seq))
         return OK;
     TRY(row_locate(self, seq, &segment, &row, NULL));
     struct bytes place = segment_record_place(segment, row);

@@ -73,6 +73,7 @@ MUST err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record
 /* Like revlog_peek, for a caller that decodes a KeyValue but does not touch its value's bytes. */
 MUST err revlog_peek_key(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
                          struct revlog_fault *fault);
+bool revlog_is_in_tail(const struct revlog *self, uint64_t seq);
 /* Only the checks of revlog_read. A change in the tail needs none, and is not touched. A slice
  * leaves cold changes to its fetch, many at a time; revlog_slice_checked has their outcome. */
 MUST err revlog_check_soon(const struct revlog *self, uint64_t seq, struct revlog_fault *fault);

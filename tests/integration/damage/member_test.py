@@ -73,6 +73,23 @@ def a_value(member, client):
     assert rot.CAUSE in go_watch(member, "large", "--prev-kv", "--rev", str(before + 2))
 
 
+def a_value_of_a_long_list(member, client):
+    """Only sending checks it, piece by piece. Each value lies in two frames or three."""
+    size = 20000
+    revisions = [put(client, b"k%03d" % n, b"v" * size) for n in range(100)]
+    rot.settle(client, [member])
+    for number, before_end in (30, size - 1), (31, size // 2), (32, 0), (99, size - 1), (99, 0):
+        path, offset = rot.value_at(member, revisions[number])
+        with Client(member) as reader:
+            assert [kv.value for kv in reader.get(b"k", end=b"l", wait=True).kvs] == [b"v" * size] * 100
+            with rot.flipped(path, offset - before_end):
+                assert error_of(reader.get, b"k", end=b"l")[0] in ("UNAVAILABLE", "DATA_LOSS")
+                rot.assert_reports(member, path)
+                rot.assert_lost(reader.get, b"k", end=b"l", wait=True)
+        member.stop()
+        member.start().wait_healthy()
+
+
 def a_value_that_is_not_in_memory(member, client):
     revisions = [put(client, b"k%03d" % n, b"v" * 10000) for n in range(100)]
     rot.settle(client, [member])
@@ -179,7 +196,7 @@ def a_value_of_v2(member, client):
 
 
 CASES = [a_value, a_value_that_is_not_in_memory, a_value_that_a_slow_client_waits_for, files_that_are_cut_short,
-         a_row_that_a_write_needs, a_value_that_cleaning_meets, a_value_of_v2]
+         a_row_that_a_write_needs, a_value_that_cleaning_meets, a_value_of_v2, a_value_of_a_long_list]
 
 for case in CASES:
     if case.__name__ in (sys.argv[2:] or [case.__name__]):

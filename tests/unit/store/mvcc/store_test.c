@@ -758,7 +758,11 @@ static void test_large_values_are_checked_in_pieces(void **state)
                        ERR_CORRUPT));
     assert_int_equal(fault.seq, view->seq);
     assert_true(fault.offset >= SEGMENT_HEADER_BYTES && fault.offset < only_segment(&rig)->map.len);
+    /* The damaged piece may have been sent, so it does not help that the damage goes away. */
+    MUST_OK(mvcc_view_read_part(view, view->seq, PIECE, &check, &record, &fault));
     *bad ^= 1;
+    assert_true(err_is(mvcc_view_read_part(view, view->seq, SIZE_MAX, &check, &record, &fault),
+                       ERR_CORRUPT));
     rig_done(&rig);
 }
 
