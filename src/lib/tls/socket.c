@@ -9,8 +9,9 @@
 
 #include "base/check.h"
 
-/* So much is encrypted for one system call. A client that does not read holds no more than this. */
-#define BATCH_BYTES ((size_t)64 << 10)
+/* So much is encrypted for one system call. A client that does not read holds no more than this.
+ * The ciphertext of 64 KiB would just exceed the largest segment that the kernel builds. */
+#define BATCH_BYTES ((size_t)63 << 10)
 
 struct tls_session {
     struct tls_engine engine;
