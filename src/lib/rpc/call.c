@@ -121,6 +121,8 @@ static void start_response(struct rpc_call *self)
         return;
     self->response_started = true;
     self->stream.with_trailers = true;
+    self->stream.outbox.packs =
+        !self->over && grpc_agent_parses_streams(rcbuf_bytes(self->head[HEAD_USER_AGENT]));
     nghttp2_data_provider provider = h2_stream_provider(&self->stream);
     check_submitted(self, nghttp2_submit_response(self->stream.link->session, self->stream.id,
                                                   response_head, RESPONSE_HEAD_COUNT, &provider));
@@ -226,13 +228,48 @@ static bool refuse_long(struct rpc_call *self, size_t len)
     return true;
 }
 
+/* A message with more parts is copied before it is framed. */
+#define LENT_PARTS_MAX 15
+/* A stream's smaller messages are cheaper to copy, and to frame in one go. */
+#define LENT_MESSAGE_BYTES_MIN 4096
+
+static bool may_frame_now(const struct rpc_call *self, unsigned part_count)
+{
+    const struct h2_link *link = self->stream.link;
+    return part_count <= LENT_PARTS_MAX && self->stream.outbox.bytes == 0 && !link->pumping &&
+           link->out->bytes < link->pool->limits.slice_bytes;
+}
+
+/* Frames straight from the caller's memory, and keeps a copy only of what exceeds the window. */
+static void frame_now(struct rpc_call *self, const struct bytes *parts, unsigned part_count,
+                      size_t len)
+{
+    struct h2_stream *stream = &self->stream;
+    struct h2_link *link = stream->link;
+    uint8_t prefix[GRPC_PREFIX_BYTES];
+    grpc_prefix_put(prefix, (uint32_t)len);
+    struct bytes lent[LENT_PARTS_MAX + 1];
+    lent[0] = bytes_of(prefix, sizeof(prefix));
+    for (unsigned i = 0; i < part_count; i++)
+        lent[i + 1] = parts[i];
+    struct outbox_item item;
+    outbox_lend(&stream->outbox, &item, lent, part_count + 1);
+    h2_link_count_unsent(link, 0, item.len);
+    h2_stream_resume(stream);
+    h2_link_pump(link);
+    outbox_unlend(&stream->outbox, link->pool, &item);
+}
+
 void rpc_call_send(struct rpc_call *self, const struct bytes *parts, unsigned part_count)
 {
     size_t len = parts_len(parts, part_count);
     if (self->over || refuse_long(self, len))
         return;
     start_response(self);
-    h2_stream_put_message(&self->stream, parts, part_count, len);
+    if (len >= LENT_MESSAGE_BYTES_MIN && may_frame_now(self, part_count))
+        frame_now(self, parts, part_count, len);
+    else
+        h2_stream_put_message(&self->stream, parts, part_count, len);
     conn_touch(self->conn);
 }
 
@@ -259,38 +296,20 @@ void rpc_call_answer_source(struct rpc_call *self, const struct rpc_data_source 
     rpc_call_finish(self, GRPC_OK, BYTES_NONE);
 }
 
-/* An answer with more parts is copied before it is framed. */
-#define ANSWER_PARTS_MAX 15
-
 void rpc_call_answer(struct rpc_call *self, const struct bytes *parts, unsigned part_count)
 {
     size_t len = parts_len(parts, part_count);
     if (self->over || refuse_long(self, len))
         return;
-    struct h2_stream *stream = &self->stream;
-    struct h2_link *link = stream->link;
-    if (part_count > ANSWER_PARTS_MAX || stream->outbox.bytes > 0 || link->pumping ||
-        link->out->bytes >= link->pool->limits.slice_bytes) {
+    if (!may_frame_now(self, part_count)) {
         rpc_call_send(self, parts, part_count);
         rpc_call_finish(self, GRPC_OK, BYTES_NONE);
         return;
     }
-    /* Frame straight from the caller's memory, and keep a copy only of what exceeds the window. */
-    uint8_t prefix[GRPC_PREFIX_BYTES];
-    grpc_prefix_put(prefix, (uint32_t)len);
-    struct bytes lent[ANSWER_PARTS_MAX + 1];
-    lent[0] = bytes_of(prefix, sizeof(prefix));
-    for (unsigned i = 0; i < part_count; i++)
-        lent[i + 1] = parts[i];
-    struct outbox_item item;
-    outbox_lend(&stream->outbox, &item, lent, part_count + 1);
-    h2_link_count_unsent(link, 0, item.len);
     self->status = GRPC_OK;
     end_local(self);
     start_response(self);
-    h2_stream_resume(stream);
-    h2_link_pump(link);
-    outbox_unlend(&stream->outbox, link->pool, &item);
+    frame_now(self, parts, part_count, len);
     conn_touch(self->conn);
 }
 

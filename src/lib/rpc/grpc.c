@@ -158,3 +158,16 @@ enum grpc_status grpc_status_of_http_status(unsigned http_status)
         return GRPC_UNKNOWN;
     }
 }
+
+/* These libraries put their name last, behind the application's. */
+bool grpc_agent_parses_streams(struct bytes user_agent)
+{
+    static const char *const libraries[] = {"grpc-go/", "tonic/"};
+    size_t last = user_agent.len;
+    while (last > 0 && user_agent.data[last - 1] != ' ')
+        last--;
+    for (size_t i = 0; last < user_agent.len && i < sizeof(libraries) / sizeof(libraries[0]); i++)
+        if (bytes_has_prefix(bytes_skip(user_agent, last), bytes_str(libraries[i])))
+            return true;
+    return false;
+}

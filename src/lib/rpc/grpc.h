@@ -71,3 +71,6 @@ bool grpc_content_type_ok(struct bytes value);
  * "Errors"; grpc/doc/http-grpc-status-mapping.md). */
 enum grpc_status grpc_status_of_http2_error(uint32_t http2_error);
 enum grpc_status grpc_status_of_http_status(unsigned http_status);
+
+/* Whether a client with this user-agent is known to take several messages in one DATA frame. */
+bool grpc_agent_parses_streams(struct bytes user_agent);

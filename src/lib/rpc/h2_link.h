@@ -8,6 +8,8 @@
  *
  * As in etcd, a DATA frame never holds bytes of two messages, and only the frame size or a window
  * splits a message. gRPC does not promise that, but some clients parse each frame by itself.
+ * Those that do not (grpc_agent_parses_streams) get packed frames. These take less CPU, and Rust's
+ * h2 closes a connection on which too many small frames wait unread.
  *
  * Streams take turns: each sends about one full frame's bytes in a *round*. Newer versions of
  * nghttp2 would send the oldest stream to its end first, so a small answer would wait behind a

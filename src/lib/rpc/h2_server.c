@@ -1,9 +1,9 @@
 /* The server's HTTP/2 session: limits on floods, shutdown and timeouts.
  *
  * An honest client must never hit a limit. Frames that cost no more than ordinary requests are
- * therefore not counted: PING, empty DATA, and calls that are opened and cancelled. A pass reads at
- * most 16 KiB from a connection, and nothing while too many frames wait for its socket. SETTINGS
- * and PRIORITY are counted, because each may make nghttp2 visit every open stream. */
+ * therefore not counted: PING, empty DATA, and calls that are opened and cancelled. A read takes at
+ * most 16 KiB from a connection, and none is made while too many frames wait for its socket.
+ * SETTINGS and PRIORITY are counted, because each may make nghttp2 visit every open stream. */
 #include "rpc/conn_internal.h"
 
 #include "base/check.h"

@@ -183,6 +183,8 @@ static void literal_frame(const struct outbox_item *item, struct out *out, size_
 size_t outbox_piece_bytes(const struct outbox *self)
 {
     const struct outbox_item *item = self->first;
+    if (self->packs)
+        return self->bytes;
     if (self->cut_bytes || !item)
         return self->cut_bytes;
     if (!item->cap)

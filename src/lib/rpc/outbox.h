@@ -3,6 +3,7 @@
  *
  * The bytes form *pieces*, and no frame holds bytes of two. An item is one piece, except in blocks
  * of gRPC messages: there each message's prefix tells where it ends, which may be in a data source.
+ * An outbox that packs makes one piece of all that it holds.
  * Thread: the connection's.  Owns: its items. */
 #pragma once
 
@@ -26,6 +27,7 @@ struct outbox {
     size_t bytes;
     size_t source_bytes; /* of them, in data sources: no memory of ours */
     size_t cut_bytes;    /* the rest of a piece that has been framed in part */
+    bool packs;          /* set it before the first frame */
 };
 
 void outbox_done(struct outbox *self, struct rpc_pool *pool);

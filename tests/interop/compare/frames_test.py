@@ -92,6 +92,17 @@ def grpc_frames(theirs, ours):
                 assert seen == expected, (path, server.name, is_secure, seen, expected)
 
 
+def only_known_libraries_get_packed_frames(_, ours):
+    """Of 50 answers that are made at once."""
+    agents = {"grpc-go/1.81.0": True, "tonic/0.14.11": True, "app/2 (linux) grpc-go/1.26.0": True, "": False,
+              "grpc-erlang/0.1.0": False, "grpc-go/1.81.0 gun": False, "not-tonic/1": False}
+    requests = [field(1, field(1, b"b") + field(2, b"a"))] * 50
+    for agent, packs in agents.items():
+        answer = framing.grpc(ours, "/etcdserverpb.Watch/Watch", requests, headers=[("user-agent", agent)])
+        frame = next(part for part in answer if isinstance(part, bytes))
+        assert (len(frame) > 5 + int.from_bytes(frame[1:5])) == packs, agent
+
+
 def json_bodies(answer):
     """etcd sends the newline after a long message by itself, and may end with an empty frame."""
     return (part for part in answer if isinstance(part, bytes) and part.strip())
@@ -140,8 +151,8 @@ def main():
         members = theirs.members + ours.members
         for member in members:
             fill(member)
-        return run_cases([only_messages_count_as_traffic, grpc_frames, json_frames, long_json_answers], *members,
-                         only=sys.argv[3:])
+        return run_cases([only_messages_count_as_traffic, grpc_frames, json_frames, long_json_answers,
+                          only_known_libraries_get_packed_frames], *members, only=sys.argv[3:])
 
 
 if __name__ == "__main__":

@@ -20,9 +20,9 @@ def connect(member, is_secure):
     return context.wrap_socket(hb.connect(member.secure_client), server_hostname="127.0.0.1")
 
 
-def http2(member, path, content_type, body, is_secure):
+def http2(member, path, content_type, body, is_secure, headers=()):
     head = hb.header_block([(":method", "POST"), (":scheme", "https" if is_secure else "http"), (":path", path),
-                            (":authority", "127.0.0.1"), ("content-type", content_type), ("te", "trailers")])
+                            (":authority", "127.0.0.1"), ("content-type", content_type), ("te", "trailers"), *headers])
     # Clients keep these streams open.
     stays_open = body and path.endswith(("/Watch", "/LeaseKeepAlive")) and "etcdserverpb" in path
     with connect(member, is_secure) as connection:
@@ -38,8 +38,8 @@ def http2(member, path, content_type, body, is_secure):
                     return
 
 
-def grpc(member, path, messages, is_secure=False):
-    return http2(member, path, "application/grpc", b"".join(map(hb.grpc_message, messages)), is_secure)
+def grpc(member, path, messages, is_secure=False, headers=()):
+    return http2(member, path, "application/grpc", b"".join(map(hb.grpc_message, messages)), is_secure, headers)
 
 
 def json_http2(member, path, body):

@@ -1,6 +1,7 @@
 //! etcd-client in the gauntlet; gauntlet_history.py tells what it takes and writes.
 //!
 //!     gauntlet ENDPOINT,… NAME SEED SECONDS JOURNAL
+//!     gauntlet lag ENDPOINT EVENTS
 
 use etcd_client::{Client, Error, KvClient, LockOptions, PutOptions, WatchOptions};
 use std::collections::HashMap;
@@ -197,9 +198,34 @@ impl Gauntlet {
     }
 }
 
+/// Takes a millisecond or two for each event below "lag/", and then renews a lease on the same connection.
+async fn lag(endpoint: &str, events: i64) -> Result<(), Error> {
+    let mut client = Client::connect([endpoint], None).await?;
+    let lease = client.lease_grant(3600, None).await?.id();
+    let (mut keeper, mut renewals) = client.lease_keep_alive(lease).await?;
+    let mut stream = client.watch("lag/", Some(WatchOptions::new().with_prefix())).await?;
+    let first = client.get("lag/", None).await?.header().unwrap().revision();
+    assert!(stream.message().await?.unwrap().created());
+    println!("watching");
+    let mut last = first;
+    while last < first + events {
+        for event in stream.message().await?.unwrap().events() {
+            last += 1;
+            assert_eq!(event.kv().unwrap().mod_revision(), last);
+            sleep(Duration::from_millis(1)).await;
+        }
+    }
+    keeper.keep_alive().await?;
+    assert!(renewals.message().await?.unwrap().ttl() > 0);
+    Ok(())
+}
+
 #[tokio::main(worker_threads = 2)]
 async fn main() {
     let args: Vec<String> = std::env::args().collect();
+    if args[1] == "lag" {
+        return lag(&args[2], args[3].parse().unwrap()).await.unwrap();
+    }
     let gauntlet = Gauntlet {
         name: args[2].clone(),
         seed: args[3].parse().unwrap(),
