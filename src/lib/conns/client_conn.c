@@ -3,6 +3,9 @@
 #include "base/pause.h"
 #include "conns/client_conns.h"
 
+/* With the answer that exceeds it, this is about one batch of TLS. */
+#define BURST_BYTES ((size_t)54 << 10)
+
 void client_conn_has_output(struct client_conn *self)
 {
     if (self->closing || !list_empty(&self->output_node))
@@ -79,6 +82,11 @@ bool client_conn_write(struct client_conn *self)
     }
     self->writable = wrote == bytes;
     return self->writable && rpc_conn_wants_write(self->rpc);
+}
+
+bool client_conn_has_burst(const struct client_conn *self)
+{
+    return rpc_conn_framed_bytes(self->rpc) >= BURST_BYTES;
 }
 
 void client_conn_write_early(struct client_conn *self)
