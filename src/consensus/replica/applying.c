@@ -245,7 +245,6 @@ static bool normal_entry_run(struct replica *self, const struct raft_entry *entr
     if (!self->applying.entry_begun) {
         self->applying.entry_id = state_begin(self->state, entry->data);
         state_place_entry(self->state, entry->index, self->now_ms);
-        auth_peers_begin(self, self->applying.entry_id);
         self->applying.entry_begun = true;
         self->applying.entry_begin_ms = self->now_ms;
         self->applying.entry_passes = 0;

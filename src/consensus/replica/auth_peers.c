@@ -113,17 +113,6 @@ static struct auth_peer *proposer_of(struct replica *self, uint64_t request_id)
     return count == 1 && id != self->member_id ? &peer_health_of(self, id)->auth : NULL;
 }
 
-/* An entry's bytes do not tell etcd from Coracle. In doubt it counts as ours, which never drops an
- * acknowledged write. */
-void auth_peers_begin(struct replica *self, uint64_t request_id)
-{
-    if (!self->auth.standing.with_etcd)
-        return;
-    const struct auth_peer *peer = proposer_of(self, request_id);
-    if (peer && peer->has_reported && peer->report.kind == AUTH_PEER_ETCD)
-        state_note_from_etcd(self->state);
-}
-
 /* The proposer had this revision before the entry's index, so lag cannot explain a higher one. An
  * equal one proves nothing, because a change of users may have overtaken the entry. */
 static void note_author(struct replica *self, uint64_t request_id)

@@ -86,8 +86,7 @@ struct auth_peers {
 };
 
 void auth_peers_init(struct replica *self, const struct replica_config *config);
-/* Before and after each normal entry. */
-void auth_peers_begin(struct replica *self, uint64_t request_id);
+/* After each normal entry. */
 void auth_peers_applied(struct replica *self, uint64_t request_id, err result);
 /* Rule 5, for an entry's data. */
 bool auth_peers_refuse(const struct replica *self, struct bytes data);

@@ -204,7 +204,7 @@ static bool may_write(const Etcdserverpb__TxnRequest *txn)
 static err decide_outer_txn(struct decision self, const Etcdserverpb__TxnRequest *txn)
 {
     struct permission_tree trees[AUTH_ACCESS_COUNT] = {0};
-    if (!self.caller->may_invert && may_write(txn))
+    if (self.caller->is_beside_etcd && may_write(txn))
         self.trees = trees;
     err e = decide_txn(&self, txn);
     for (enum auth_access access = 0; access < AUTH_ACCESS_COUNT; access++)

@@ -16,9 +16,9 @@ struct auth_caller {
      * request for keys fails if it is old, because the identity may have been withdrawn since. */
     uint64_t revision;
     bool is_fenced; /* off the keys of the v2 API (front/v2_fence.h); never at apply */
-    /* Only at apply: an inverted range needs no more than its key (permission_tree.h). Releases up
-     * to 0.6.1 have acknowledged such transactions, and later ones deny them before the log. */
-    bool may_invert;
+    /* etcd will judge the request too (permission_tree.h). Never at apply, which must not depend on
+     * the peers that a member has heard. */
+    bool is_beside_etcd;
 };
 
 /* A revision that is never old. */

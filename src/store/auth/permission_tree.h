@@ -1,7 +1,7 @@
 /* Whether etcd lets a user name an inverted range, whose end is not above its key.
  *
  * Such a range holds no key. But if one member denies it, that member drops the whole transaction,
- * so all must answer alike. etcd searches a red-black interval tree of the user's permissions for
+ * so we must not propose it. etcd searches a red-black interval tree of the user's permissions for
  * one that holds the key. It does not look below a permission that lies between the range's end and
  * its key. The answer thus depends on the tree's shape, and this file builds the same shape.
  *

@@ -22,7 +22,6 @@ uint64_t state_begin(struct state *self, struct bytes data)
     self->request = NULL;
     self->v2 = NULL;
     self->auth.authorship = (struct state_authorship){.own_revision = self->auth.revision};
-    self->auth.is_from_etcd = false;
     self->started = false;
     self->over_quota = false;
     self->in_progress = true;

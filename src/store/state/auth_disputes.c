@@ -5,16 +5,14 @@
 
 /* Before 3.4.44, 3.5.30 and 3.6.11 etcd checked only the key of a put in a transaction. A few
  * releases earlier it did not look into nested transactions either. */
-static err check_op_as_before(struct state *self, Etcdserverpb__RequestOp *op)
+static err check_op_as_before(struct state *self, const Etcdserverpb__RequestOp *op)
 {
-    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
+    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
+        return state_check_caller(self, AUTH_RULE_RANGE, &op->request_range->base);
+    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
+        return state_check_caller(self, AUTH_RULE_DELETE, &op->request_delete_range->base);
+    if (op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
         return OK;
-    if (op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT) {
-        Etcdserverpb__TxnRequest alone = ETCDSERVERPB__TXN_REQUEST__INIT;
-        alone.n_success = 1;
-        alone.success = &op;
-        return state_check_caller(self, AUTH_RULE_TXN, &alone.base);
-    }
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     put.key = op->request_put->key;
     return state_check_caller(self, AUTH_RULE_PUT, &put.base);

@@ -39,7 +39,7 @@ err state_check_caller(struct state *self, enum auth_rule rule, const ProtobufCM
     if (!self->auth.enabled || (BUG(auth_check_left_out) && rule == AUTH_RULE_DELETE))
         return OK;
     const Etcdserverpb__RequestHeader *header = self->request->header;
-    struct auth_caller caller = {.may_invert = !self->auth.is_from_etcd};
+    struct auth_caller caller = {0};
     if (header) {
         caller.name = wire_string_bytes(&self->arena, header->username);
         caller.revision = header->auth_revision;

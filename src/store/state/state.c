@@ -146,11 +146,6 @@ struct auth_view state_auth(const struct state *self)
     return self->auth.published;
 }
 
-void state_note_from_etcd(struct state *self)
-{
-    self->auth.is_from_etcd = true;
-}
-
 struct state_authorship state_authorship_of(const struct state *self)
 {
     return self->auth.authorship;

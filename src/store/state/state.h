@@ -130,8 +130,6 @@ uint64_t state_begin(struct state *self, struct bytes data);
 /* After state_begin: the entry's index in the log (otherwise one more than the last entry's), and
  * the time from which the lifetime of a token that it creates is counted. */
 void state_place_entry(struct state *self, uint64_t index, uint64_t now_ms);
-/* After state_begin: a member of etcd has proposed the entry, and so has not checked it. */
-void state_note_from_etcd(struct state *self);
 /* Between state_begin and the first state_run: true if the entry may take more than one slice. The
  * caller should then publish earlier entries first, because it cannot publish until this one is
  * done. */

@@ -25,7 +25,6 @@ struct state_auth {
     struct state_auth_config config;
     bool enabled;
     struct state_authorship authorship;
-    bool is_from_etcd; /* the entry in progress */
     bool missed_users; /* see state_has_missed_users */
     uint64_t revision;
     uint64_t disabled_index;

@@ -94,7 +94,10 @@ def ranges_of_any_shape(ours, theirs, version):
                 key, end = rng.choice(begins[:at + 3]), rng.choice(letters + "\0")
                 span = rng.choice([message(message(key, end)), message(None, None, message(key, end))])
                 txn = None, message(None, message("z", key + end)), span
-                refusals = {team.error("KV/Txn", *txn) for team in teams}
+                refusals = {teams[0].error("KV/Txn", *txn)}
+                # An inverted range that etcd denies must stay out of the log, so etcd gets only a read.
+                if end > key or span == message(message(key, end)):
+                    refusals.add(teams[1].error("KV/Txn", *(txn if end > key else (None, None, span))))
                 assert len(refusals) == 1, (key, end, refusals)
                 expect(*(caller.names("KV/Range", "z") for caller in roots))
                 outcomes.add((end <= key, *refusals))
@@ -102,16 +105,15 @@ def ranges_of_any_shape(ours, theirs, version):
         assert not cluster.members[0].log_lines("older releases of etcd apply")
 
 
-def inverted_range_of_0_6_1(ours, theirs):
-    """What that release acknowledges stays applied, also beside etcd."""
-    with Cluster([ours, foreign.program("coracle-8dfdf80") + "/etcd", theirs], flags=FLAGS) as cluster:
-        wait_version(cluster.members[0], "3.7")
+def inverted_range_without_etcd(ours):
+    """It stays allowed, so that a rolling upgrade splits nothing."""
+    with Cluster([ours, foreign.previous()], flags=FLAGS) as cluster:
         root = lock_up(cluster.members[0])
         root.add_user("team", (READWRITE, "m"), (READWRITE, "z"))
-        new, old, etcd = (root.at(member).log_in("team") for member in cluster.members)
-        txn = None, message(None, message("z", "kept")), message(message("z", "a"))
-        expect([team.error("KV/Txn", *txn) for team in (new, old, etcd)], [DENIED, None, DENIED])
-        assert b"kept" in new.names("KV/Range", "z")[0]
+        teams = [root.at(member).log_in("team") for member in cluster.members]
+        for team, value in zip(teams, (b"first", b"second"), strict=True):
+            expect(team.error("KV/Txn", None, message(None, message("z", value)), message(message("z", "a"))), None)
+            assert all(value in reader.names("KV/Range", "z")[0] for reader in teams)
 
 
 def plain_password(ours, theirs):
@@ -169,7 +171,7 @@ def main(ours, etcdutl, version):
     one_cluster(ours, theirs, version)
     ranges_of_any_shape(ours, theirs, version)
     if version == "3.7":
-        inverted_range_of_0_6_1(ours, theirs)
+        inverted_range_without_etcd(ours)
     if version not in ("3.3", "3.7"):  # 3.3 has no HS256
         checks_that_etcd_has_changed(ours, theirs, version)
     if version == "3.4":
