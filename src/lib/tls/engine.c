@@ -15,15 +15,6 @@
 
 /* ---- OpenSSL's way to the buffers -------------------------------------------------------- */
 
-/* OpenSSL would free its buffer after each record, and wipe all 16 KiB of it after each read. */
-static void keep_buffers(struct tls_engine *self, bool more_follows)
-{
-    if (more_follows)
-        SSL_clear_mode(self->ssl, SSL_MODE_RELEASE_BUFFERS);
-    else
-        SSL_set_mode(self->ssl, SSL_MODE_RELEASE_BUFFERS);
-}
-
 static int bio_read(BIO *bio, char *to, size_t cap, size_t *ret_len)
 {
     struct tls_engine *self = BIO_get_data(bio);
@@ -35,7 +26,6 @@ static int bio_read(BIO *bio, char *to, size_t cap, size_t *ret_len)
     }
     memcpy(to, self->input.data, *ret_len);
     self->input = bytes_skip(self->input, *ret_len);
-    keep_buffers(self, self->established && self->input.len > 0);
     return 1;
 }
 
@@ -327,7 +317,6 @@ err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t 
     forget_errors();
     while (len > 0) {
         size_t record_len = len < RECORD_BYTES ? len : RECORD_BYTES, written;
-        keep_buffers(self, len > record_len);
         if (!SSL_write_ex(self->ssl, cursor_gather(from, record_len, room), record_len, &written))
             return fail(self);
         len -= record_len;
