@@ -7,8 +7,8 @@
  *
  * Values are checked as they are copied or sent, because a slow client leaves them time to be
  * damaged. gRPC cannot give an error's text inside a message, so measuring checks the values of a
- * large answer too. It leaves out most of a long list, unless the store is known to be damaged:
- * the reset of that call lets the client repeat it, and the repetition gets the text.
+ * large answer too. It leaves out the middle of a long list, unless the store is known to be
+ * damaged: the reset of that call lets the client repeat it, and the repetition gets the text.
  *
  * A walk of keys alone takes them from the index, and reads no value.
  *
@@ -35,7 +35,8 @@ struct answer_walk {
     uint64_t count;
     struct bytes last_key; /* of the item that has reached the limit, unless the walk is sorted */
     bool more;
-    bool remembers; /* it counts among the front's remembering_walks */
+    bool has_left_checks; /* to sending, of items in `seqs` */
+    bool remembers;       /* it counts among the front's remembering_walks */
     struct answer_walk *next;
     /* So that sending need not look at more than it sends: */
     struct buf encoded;       /* all of a short walk of keys alone, */

@@ -16,8 +16,8 @@
 #define SEQS_MAX 16384
 /* A word is a seq, and above it the length of the blob: 0 if that does not fit. */
 #define WORD_BLOB_BYTES_MAX (UINT64_MAX / (MVCC_SEQ_MAX + 1))
-/* A shorter answer is framed at once, so damage that sending finds would close its connection. */
-#define CHECKED_AHEAD_BYTES ((size_t)256 << 10)
+/* At least what rpc frames ahead of the socket: a slice and a frame. */
+#define END_BYTES ((size_t)288 << 10)
 /* Keys without an item that sending does not look at again. */
 #define GAP_KEYS 500
 /* Longer keys are sent from the log, so that a client that does not read holds no copies of them.
@@ -88,7 +88,7 @@ static bool leaves_check_to_sending(const struct answer *self, const struct answ
                                     const struct mvcc_view *view)
 {
     uint64_t now_ms = io_loop_now_ms(self->request->front->config.loop);
-    return self->walk_bytes + walk->bytes >= CHECKED_AHEAD_BYTES && !self->of_write &&
+    return walk->remembers && walk->items < SEQS_MAX && !self->of_write &&
            !self->request->exchange && !self->has_fetched && self->item.blob_bytes <= WHOLE_BYTES &&
            !revlog_is_damaged(view->log, NULL) &&
            revlog_is_resident(view->log, self->item.seq, now_ms);
@@ -129,8 +129,10 @@ static err item_measure(struct answer *self, struct answer_walk *walk, const str
         walk->unchecked = walk->items + 1;
         return OK;
     }
-    if (leaves_check_to_sending(self, walk, view))
+    if (leaves_check_to_sending(self, walk, view)) {
+        walk->has_left_checks = true;
         return OK;
+    }
     TRY(item_check(self, view, budget));
     *ret_done = self->check.bytes == item->blob_bytes;
     return OK;
@@ -173,6 +175,31 @@ static void keep_seq(struct answer_walk *walk, const struct answer_item *item)
     uint64_t blob_bytes = item->blob_bytes <= WORD_BLOB_BYTES_MAX ? item->blob_bytes : 0;
     uint64_t word = blob_bytes * (MVCC_SEQ_MAX + 1) + item->seq;
     CHECK(err_ok(buf_append(&walk->seqs, bytes_of(&word, sizeof(word)))));
+}
+
+static struct mvcc_state kept_seq(const struct answer_walk *walk, uint64_t item)
+{
+    uint64_t word;
+    memcpy(&word, walk->seqs.data + item * sizeof(word), sizeof(word));
+    return (struct mvcc_state){.seq = word & MVCC_SEQ_MAX,
+                               .blob_bytes = (uint32_t)(word / (MVCC_SEQ_MAX + 1))};
+}
+
+/* Checks the last values so far. Damage that sending found there would close the connection, which
+ * may carry other calls. A value that has just been evicted is left to sending all the same. */
+static err walk_check_end(struct answer *self, struct answer_walk *walk,
+                          const struct mvcc_view *view)
+{
+    err e = OK;
+    uint64_t item = walk->has_left_checks ? walk->items : 0;
+    for (size_t bytes = 0; err_ok(e) && item > 0 && bytes < END_BYTES;) {
+        const struct mvcc_state state = kept_seq(walk, --item);
+        bytes += state.blob_bytes;
+        if (state.blob_bytes && state.blob_bytes <= WHOLE_BYTES)
+            e = revlog_check_soon(view->log, state.seq, &self->range.fault);
+    }
+    walk->has_left_checks = false;
+    return err_is(e, ERR_AGAIN) ? OK : e;
 }
 
 /* The key has a zero behind it, which makes it the end of a range that includes it. */
@@ -262,6 +289,8 @@ err answer_walk_measure(struct answer *self, struct answer_walk *walk, const str
         TRY(e);
         if (step == MVCC_RANGE_MORE)
             return OK;
+        if (step == MVCC_RANGE_END || walk->items == SEQS_MAX)
+            TRY(walk_check_end(self, walk, view));
         if (step == MVCC_RANGE_END)
             break;
         walk_keep(self, walk, &self->item);
@@ -342,10 +371,7 @@ static err item_again(struct answer *self, const struct answer_walk *walk,
 static err next_by_seq(struct answer *self, const struct answer_walk *walk,
                        const struct mvcc_view *view, struct answer_item *ret_item)
 {
-    uint64_t word;
-    memcpy(&word, walk->seqs.data + self->given * sizeof(word), sizeof(word));
-    struct mvcc_state state = {.seq = word & MVCC_SEQ_MAX,
-                               .blob_bytes = (uint32_t)(word / (MVCC_SEQ_MAX + 1))};
+    struct mvcc_state state = kept_seq(walk, self->given);
     if (!state.blob_bytes)
         TRY(mvcc_view_state_of(view, state.seq, &state, &self->range.fault));
     struct mvcc_kv kv = {0};

@@ -74,18 +74,21 @@ def a_value(member, client):
 
 
 def a_value_of_a_long_list(member, client):
-    """Only sending checks it, piece by piece. Each value lies in two frames or three."""
+    """Only sending checks the middle, piece by piece: each value lies in two frames or three. The connection stays."""
     size = 20000
     revisions = [put(client, b"k%03d" % n, b"v" * size) for n in range(100)]
     rot.settle(client, [member])
-    for number, before_end in (30, size - 1), (31, size // 2), (32, 0), (99, size - 1), (99, 0):
+    for number, before_end in (70, size - 1), (75, size // 2), (84, 0), (87, size - 1), (99, 0):
         path, offset = rot.value_at(member, revisions[number])
         with Client(member) as reader:
             assert [kv.value for kv in reader.get(b"k", end=b"l", wait=True).kvs] == [b"v" * size] * 100
+            health = reader.channel.unary_stream("/grpc.health.v1.Health/Watch")(b"", timeout=PATIENCE_S)
+            assert next(health) == SERVING
             with rot.flipped(path, offset - before_end):
                 assert error_of(reader.get, b"k", end=b"l")[0] in ("UNAVAILABLE", "DATA_LOSS")
                 rot.assert_reports(member, path)
-                rot.assert_lost(reader.get, b"k", end=b"l", wait=True)
+                rot.assert_lost(reader.get, b"k", end=b"l")
+            assert next(health) == NOT_SERVING
         member.stop()
         member.start().wait_healthy()
 
