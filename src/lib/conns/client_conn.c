@@ -86,7 +86,7 @@ bool client_conn_write(struct client_conn *self)
 
 bool client_conn_has_burst(const struct client_conn *self)
 {
-    return rpc_conn_framed_bytes(self->rpc) >= BURST_BYTES;
+    return rpc_conn_copied_bytes(self->rpc) >= BURST_BYTES;
 }
 
 void client_conn_write_early(struct client_conn *self)

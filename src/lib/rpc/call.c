@@ -266,7 +266,9 @@ void rpc_call_send(struct rpc_call *self, const struct bytes *parts, unsigned pa
     if (self->over || refuse_long(self, len))
         return;
     start_response(self);
-    if (len >= LENT_MESSAGE_BYTES_MIN && may_frame_now(self, part_count))
+    /* Framed bytes do not count for rpc_call_writable, so a stalled client must get no more. */
+    if (len >= LENT_MESSAGE_BYTES_MIN && !self->conn->out.is_backed_up &&
+        may_frame_now(self, part_count))
         frame_now(self, parts, part_count, len);
     else
         h2_stream_put_message(&self->stream, parts, part_count, len);

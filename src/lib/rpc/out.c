@@ -166,6 +166,7 @@ void out_put_source(struct out *self, struct out_source *source, size_t n)
         return;
     source->unframed -= n;
     source->refs++;
+    self->has_sources = true;
     struct out_segment *segment = segment_push(self);
     segment->source = source;
     segment->len = n;
@@ -335,6 +336,7 @@ void out_wrote(struct out *self, size_t n)
     self->bytes -= n;
     self->pool->unsent_bytes -= n;
     self->written_bytes += n;
+    self->is_backed_up = self->bytes > 0;
     size_t literal = 0;
     unsigned touched = 0;
     for (size_t left = n; left > 0; touched++) {

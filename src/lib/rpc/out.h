@@ -40,6 +40,9 @@ struct out {
     struct out_block *first, *last;
     size_t bytes;
     uint64_t written_bytes; /* since out_init */
+    /* These two last until the queue is empty. */
+    bool is_backed_up; /* a write has left bytes behind */
+    bool has_sources;
     bool broken; /* a data source failed where zeros would be taken for a whole message */
 };
 

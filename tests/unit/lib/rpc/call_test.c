@@ -433,6 +433,25 @@ static void test_writable(void **state)
     reply_done(&reply);
 }
 
+static void test_stalled_socket_holds_one_bound(void **state)
+{
+    struct reply reply;
+    (void)pair_start(&pair, "/test.Echo/Hold", UINT64_MAX, &reply);
+    pair_run(&pair);
+    struct rpc_call *call = pair.held[0];
+    uint8_t block[10000] = {0};
+    struct bytes message = bytes_of(block, sizeof(block));
+    rpc_call_send(call, &message, 1);
+    (void)pair_to_client(&pair, 100);
+    for (unsigned sent = 0; sent < 1000 && rpc_call_writable(call); sent++)
+        rpc_call_send(call, &message, 1);
+    assert_in_range(rpc_conn_unsent_bytes(rpc_call_conn(call)), 256 << 10, 300 << 10);
+    rpc_call_finish(call, GRPC_OK, BYTES_NONE);
+    pair_run(&pair);
+    check_reply(&reply, GRPC_OK, "");
+    reply_done(&reply);
+}
+
 /* Number i has its own length and bytes; every 64th is made at write time. */
 static size_t numbered_bytes(unsigned i)
 {
@@ -731,6 +750,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_early_answer_resets_sender, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pause, setup, teardown),
         cmocka_unit_test_setup_teardown(test_writable, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_stalled_socket_holds_one_bound, setup, teardown),
         cmocka_unit_test_setup_teardown(test_many_small_messages_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(test_metadata, setup, teardown),
         cmocka_unit_test_setup_teardown(test_connection_ends, setup, teardown),
