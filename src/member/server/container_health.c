@@ -6,7 +6,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -31,27 +30,6 @@ static void answer(void *ctx, int fd, const struct io_address *from)
     const struct container_health *self = ctx;
     (void)send(fd, self->has_started ? "1" : "0", 1, MSG_NOSIGNAL);
     (void)close(fd);
-}
-
-static bool uses_dockers_names(void)
-{
-    char text[4096] = "";
-    FILE *file = fopen("/etc/resolv.conf", "re");
-    if (!file)
-        return false;
-    (void)!fread(text, 1, sizeof(text) - 1, file);
-    (void)fclose(file);
-    return strstr(text, "nameserver 127.0.0.11") != NULL;
-}
-
-bool container_health_withholds_name(const struct url_list *peer_urls)
-{
-    for (size_t i = 0; i < peer_urls->count; i++) {
-        struct io_address address;
-        if (io_address_parse(peer_urls->items[i].host, 0, &address).code)
-            return uses_dockers_names();
-    }
-    return false;
 }
 
 /* The loop does not run while a large store loads, and that time is no wait for other members. */

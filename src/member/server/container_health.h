@@ -9,17 +9,15 @@
  * therefore counts as started when it first serves under a leader, or else after
  * patience_ms. It stays so, because Swarm kills a container that fails the check.
  *
- * The wait begins again if peers have rejected the member (server/isolation.h), so that a rolling
+ * The wait begins again if peers have rejected the member (server/rejection.h), so that a rolling
  * update to bad settings stops at the first member.
  *
  * Thread: the loop's, so that a process that hangs gives no answer. */
 #pragma once
 
-#include "base/url.h"
 #include "io/socket.h"
 
-/* The check of 0.5.0 waited so long for a quorum, and files that were written for it rely on that.
- */
+/* Compose files rely on two minutes for a quorum to form before their clients start. */
 #define CONTAINER_HEALTH_MEMBER_PATIENCE_MS 120000
 #define CONTAINER_HEALTH_PROXY_PATIENCE_MS  20000
 
@@ -40,9 +38,6 @@ void container_health_init(struct container_health *self, struct io_loop *loop,
 void container_health_done(struct container_health *self);
 /* A client's request would now succeed. */
 void container_health_serves(struct container_health *self);
-/* True if Swarm may publish a name in these URLs only once the check passes. Until then, peers may
- * hang up on the member for that reason alone. */
-bool container_health_withholds_name(const struct url_list *peer_urls);
 
 /* Asks the member or proxy of the caller's container. Blocks for half a minute at most.
  * Fails: ERR_NOT_FOUND there is none; ERR_AGAIN it has not started; ERR_TIMEOUT it is silent. */

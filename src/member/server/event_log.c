@@ -70,6 +70,11 @@ static struct grade grade_of(enum peer_notice_kind kind)
     return (struct grade){LOG_INFO};
 }
 
+const char *event_log_peer_problem(enum peer_notice_kind kind)
+{
+    return grade_of(kind).problem;
+}
+
 void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notice *notice)
 {
     const struct grade grade = grade_of(notice->kind);

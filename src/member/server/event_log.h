@@ -10,6 +10,8 @@
 #include "server/core.h"
 
 void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notice *notice);
+/* The identifier with which that line ends; NULL if it is no warning. */
+const char *event_log_peer_problem(enum peer_notice_kind kind);
 
 /* The arena of boot is used. */
 void event_log_start(const struct config *config, struct boot *boot);

@@ -26,6 +26,7 @@
 #include "server/member_metrics.h"
 #include "server/member_tls.h"
 #include "server/process_exit.h"
+#include "server/rejection.h"
 #include "server/replacer.h"
 #include "server/scrub.h"
 #include "server/services.h"
@@ -124,8 +125,16 @@ static void log_largest_prefixes(struct member_run *self)
                                                                    .replica = self->life->replica});
 }
 
+static enum start_progress progress_of(const struct member_run *self,
+                                       const struct replica_view *view)
+{
+    if (!self->watch.ready || replacement_wants_vote(&self->replacer.replacement))
+        return PROGRESS_WAITS;
+    return view->leader_id && view->has_caught_up ? PROGRESS_STARTED : PROGRESS_SERVES;
+}
+
 static void tell_supervisor(struct member_run *self, const struct replica_view *view,
-                            uint64_t now_ms)
+                            enum start_progress progress, uint64_t now_ms)
 {
     if (self->stopping || !supervisor_listens(&self->supervisor))
         return;
@@ -136,18 +145,14 @@ static void tell_supervisor(struct member_run *self, const struct replica_view *
                            member_tls_dial_failure(&self->tls), obstacle);
     if (!view->leader_id && self->watch.ready) /* the obstacle may change without a new view */
         io_loop_timer_after(self->loop, &self->ready_timer, READY_POLL_MS);
-    bool lacks_vote = replacement_wants_vote(&self->replacer.replacement);
-    supervisor_view(&self->supervisor, view, self->watch.ready && !lacks_vote, obstacle, now_ms);
+    supervisor_view(&self->supervisor, view, progress, obstacle, now_ms);
 }
 
 static bool is_rejected(void *ctx, uint64_t since_ms)
 {
     const struct member_run *self = ctx;
-    if (!self->life || !self->life->bridge.peers) /* it does not know the voters */
-        return self->tls.dial_failed_ms > since_ms;
-    return isolation_is_rejected(
-        self->life->replica, self->life->bridge.peers, since_ms,
-        container_health_withholds_name(&self->config->advertise_peer_urls));
+    return rejection_has_happened(self->config, &self->tls, self->life ? &self->life->bridge : NULL,
+                                  since_ms);
 }
 
 static void view_changed(void *ctx)
@@ -169,9 +174,9 @@ static void view_changed(void *ctx)
     if (self->watch.no_space && !was_full && !self->stopping)
         log_largest_prefixes(self);
     replacer_view_changed(&self->replacer);
-    tell_supervisor(self, view, now_ms);
-    if (self->watch.ready && view->leader_id && view->has_caught_up &&
-        !replacement_wants_vote(&self->replacer.replacement))
+    enum start_progress progress = progress_of(self, view);
+    tell_supervisor(self, view, progress, now_ms);
+    if (progress == PROGRESS_STARTED)
         container_health_serves(&self->container_health);
     if (self->watch.ready != was_ready) {
         listeners_log_ready(&self->listeners);

@@ -31,7 +31,7 @@ server_src = files(
   'problems.c',
   'process_exit.c',
   'repair.c',
-  'replacer.c',
+  'rejection.c', 'replacer.c',
   'scrub.c',
   'services.c',
   'snapshot_receiver.c',

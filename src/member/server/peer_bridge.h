@@ -22,7 +22,7 @@ struct peer_bridge {
     uint64_t member_id;
     unsigned front; /* peers' questions use this front number in their tokens */
     const char *data_dir;
-    const char *refusal; /* the last isolation_refusal since a peer has connected; NULL: none */
+    const struct isolation_refusal *refusal; /* the last since a peer has connected; NULL: none */
     void (*removed)(void *ctx);
     err (*lost_entries)(void *ctx, enum replica_verdict verdict, struct bytes caller_urls);
     void *ctx;

@@ -1,6 +1,7 @@
 #include "server/supervisor.h"
 
 #include "base/check.h"
+#include "base/log.h"
 #include "state/ids.h"
 #include "wire/utf8.h"
 
@@ -207,16 +208,17 @@ bool supervisor_listens(const struct supervisor *self)
     return self->fd >= 0;
 }
 
-void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
-                     const char *obstacle, uint64_t now_ms)
+void supervisor_view(struct supervisor *self, const struct replica_view *view,
+                     enum start_progress progress, const char *obstacle, uint64_t now_ms)
 {
     if (self->fd < 0)
         return;
+    bool serving = progress != PROGRESS_WAITS;
     if (serving && !self->serving_since_ms)
         self->serving_since_ms = now_ms;
-    bool due = serving ? view->leader_id || now_ms - self->serving_since_ms >= SUPERVISOR_LEADER_MS
-                       : now_ms - self->begin_ms >= SUPERVISOR_PATIENCE_MS;
-    if (!self->ready && due)
+    bool is_overdue = serving ? now_ms - self->serving_since_ms >= SUPERVISOR_LEADER_MS
+                              : now_ms - self->begin_ms >= SUPERVISOR_PATIENCE_MS;
+    if (!self->ready && (progress == PROGRESS_STARTED || is_overdue))
         tell_ready(self);
     char status[SUPERVISOR_STATUS_MAX];
     supervisor_describe(view, serving, status);
@@ -232,11 +234,12 @@ void supervisor_waiting(struct supervisor *self, const char *reason, const char 
     if (supervisor_waits(self) && now_ms - self->begin_ms >= SUPERVISOR_PATIENCE_MS)
         tell_ready(self);
     char status[SUPERVISOR_STATUS_MAX];
+    const char *problem = PROBLEM_ID("starting");
     if (!cause || strcmp(cause, reason) == 0)
-        (void)snprintf(status, sizeof(status), "waiting: %.900s [starting]", reason);
+        (void)snprintf(status, sizeof(status), "waiting: %.900s [%s]", reason, problem);
     else
-        (void)snprintf(status, sizeof(status), "waiting: %.400s (%.500s) [starting]", reason,
-                       cause);
+        (void)snprintf(status, sizeof(status), "waiting: %.400s (%.500s) [%s]", reason, cause,
+                       problem);
     tell_status(self, status);
 }
 

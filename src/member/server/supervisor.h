@@ -5,7 +5,7 @@
  *   EXTEND_TIMEOUT_USEC=…  the start goes on: a large data directory is read or taken over. Without
  *                this the manager ends such a start after 90 s, and begins it anew for ever. It is
  *                sent only while the process works, so that one that hangs is still ended
- *   READY=1      the member serves and knows a leader; or it has waited long enough that
+ *   READY=1      the member has started (start_progress); or it has waited long enough that
  *                whoever starts the hosts one after the other shall go on to the next
  *   STATUS=…     one line for people, sent where it changes. The last one stays after an exit
  *   STOPPING=1   a signal has asked for the end
@@ -22,13 +22,20 @@
 /* A start that waits for others is reported as ready after this, so that `systemctl start` comes
  * back on the first host of a cluster. */
 #define SUPERVISOR_PATIENCE_MS 20000
-/* A restarted member serves before it has found the leader. READY waits this long for one, because
+/* A restarted member serves before it has caught up. READY waits this long for that, because
  * a rolling restart stops the next member as soon as `systemctl restart` returns. */
 #define SUPERVISOR_LEADER_MS  3000
 #define SUPERVISOR_STATUS_MAX 1024
 /* So long the manager waits for the next word, which comes each SUPERVISOR_EXTEND_MS. */
 #define SUPERVISOR_EXTEND    "EXTEND_TIMEOUT_USEC=60000000"
 #define SUPERVISOR_EXTEND_MS 10000
+
+/* systemd and the image's health check wait for the same last step. Only their patience differs. */
+enum start_progress {
+    PROGRESS_WAITS,   /* for other members, or for its vote after a replacement */
+    PROGRESS_SERVES,  /* it accepts clients */
+    PROGRESS_STARTED, /* it also has a leader, and has caught up with the cluster */
+};
 
 struct supervisor {
     int fd; /* -1: nobody to tell */
@@ -52,10 +59,9 @@ struct supervisor {
 /* Takes NOTIFY_SOCKET out of the environment, so that no child speaks for us. */
 void supervisor_init(struct supervisor *self, uint64_t now_ms);
 void supervisor_done(struct supervisor *self);
-/* What the view says of the member; serving: clients are served. obstacle: why it has no leader, or
- * "". */
-void supervisor_view(struct supervisor *self, const struct replica_view *view, bool serving,
-                     const char *obstacle, uint64_t now_ms);
+/* What the view says of the member. obstacle: why it has no leader, or "". */
+void supervisor_view(struct supervisor *self, const struct replica_view *view,
+                     enum start_progress progress, const char *obstacle, uint64_t now_ms);
 /* Whether there is a service manager. */
 bool supervisor_listens(const struct supervisor *self);
 /* The start waits for other members, for this reason. cause: why it needs them, or NULL. */

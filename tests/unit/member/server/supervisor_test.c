@@ -66,18 +66,18 @@ static void test_ready_when_it_serves(void **state)
 {
     struct manager at;
     set_up(&at);
-    supervisor_view(&at.supervisor, &at.view, false, "", 1001);
+    supervisor_view(&at.supervisor, &at.view, PROGRESS_WAITS, "", 1001);
     assert_heard(&at, "STATUS=no leader; 3 members; waiting for the other members");
     at.view.leader_id = at.view.member_id;
     at.view.term = 4;
-    supervisor_view(&at.supervisor, &at.view, true, "", 1002);
+    supervisor_view(&at.supervisor, &at.view, PROGRESS_STARTED, "", 1002);
     assert_heard(&at, "READY=1");
     assert_heard(&at, "STATUS=leader; 3 members; term 4");
-    supervisor_view(&at.supervisor, &at.view, true, "", 1003);
+    supervisor_view(&at.supervisor, &at.view, PROGRESS_STARTED, "", 1003);
     assert_heard(&at, NULL);
     at.view.leader_id = at.members->members[1].id;
     at.view.term = 5;
-    supervisor_view(&at.supervisor, &at.view, true, "", 1004);
+    supervisor_view(&at.supervisor, &at.view, PROGRESS_STARTED, "", 1004);
     char expected[128];
     const char *name = at.members->members[1].name;
     (void)snprintf(expected, sizeof(expected), "STATUS=follower of %s; 3 members; term 5", name);
@@ -93,10 +93,11 @@ static void test_ready_though_alone(void **state)
 {
     struct manager at;
     set_up(&at);
-    supervisor_view(&at.supervisor, &at.view, false, "", 1000 + SUPERVISOR_PATIENCE_MS - 1);
+    supervisor_view(&at.supervisor, &at.view, PROGRESS_WAITS, "",
+                    1000 + SUPERVISOR_PATIENCE_MS - 1);
     assert_heard(&at, "STATUS=no leader; 3 members; waiting for the other members");
     assert_heard(&at, NULL);
-    supervisor_view(&at.supervisor, &at.view, false, "", 1000 + SUPERVISOR_PATIENCE_MS);
+    supervisor_view(&at.supervisor, &at.view, PROGRESS_WAITS, "", 1000 + SUPERVISOR_PATIENCE_MS);
     assert_heard(&at, "READY=1");
     assert_heard(&at, NULL);
     tear_down(&at);
@@ -108,12 +109,12 @@ static void test_a_restart_waits_for_the_leader(void **state)
         struct manager at;
         set_up(&at);
         uint64_t loaded_ms = 1000 + 2 * SUPERVISOR_PATIENCE_MS; /* a large store */
-        supervisor_view(&at.supervisor, &at.view, true, "", loaded_ms);
+        supervisor_view(&at.supervisor, &at.view, PROGRESS_SERVES, "", loaded_ms);
         assert_true(supervisor_waits(&at.supervisor));
         assert_true(recv(at.fd, (char[64]){0}, 64, 0) > 0); /* its status */
         assert_heard(&at, NULL);
         at.view.leader_id = comes ? at.members->members[1].id : 0;
-        supervisor_view(&at.supervisor, &at.view, true, "",
+        supervisor_view(&at.supervisor, &at.view, comes ? PROGRESS_STARTED : PROGRESS_SERVES, "",
                         loaded_ms + (comes ? 1 : SUPERVISOR_LEADER_MS));
         assert_heard(&at, "READY=1");
         tear_down(&at);
@@ -147,7 +148,7 @@ static void test_ready_is_told_until_it_is_taken(void **state)
                   at.supervisor.address_len) == 1)
         ;
     at.view.leader_id = at.view.member_id;
-    supervisor_view(&at.supervisor, &at.view, true, "", 1001);
+    supervisor_view(&at.supervisor, &at.view, PROGRESS_STARTED, "", 1001);
     char text[512];
     bool heard = false;
     for (unsigned waits = 0; !heard && waits < 3000;) {
