@@ -36,11 +36,11 @@ case $system in
     build="dpkg-dev $(awk '!/^#/ { print $4 }' scripts/building/packages.txt)"
     # The others may have no such library; scripts/building/llhttp.sh then takes its sources.
     [ "$system" = "debian 13" ] || build=$(echo "$build" | grep -v llhttp)
-    essential="libcmocka-dev python3 python3-etcd3 python3-grpcio python3-cryptography
+    essential="libcmocka-dev python3 python3-etcd3 python3-grpcio python3-cryptography python3-yaml
         openssl nghttp2-client curl git rpm iproute2 procps"
-    full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core python3-yaml
+    full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core
         chromium chromium-driver python3-selenium etcd-client etcd-server"
-    lint="ccache libcmocka-dev python3-pip mypy shellcheck jq ansible-core"
+    lint="ccache libcmocka-dev python3-pip python3-yaml mypy shellcheck jq ansible-core"
     ! $known || [ "$system" = "debian 13" ] ||
         lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"
     static="ca-certificates rpm cmake make perl"
@@ -52,7 +52,7 @@ case $system in
 "fedora "*)
     manager=dnf
     build=$(awk '!/^#/ { print $5 }' scripts/building/packages.txt)
-    essential="libcmocka-devel libasan libubsan python3 python3-etcd3 python3-grpcio python3-cryptography
+    essential="libcmocka-devel libasan libubsan python3 python3-etcd3 python3-grpcio python3-cryptography python3-pyyaml
         openssl nghttp2 curl git-core iproute procps-ng"
     ;;
 *) manager="" build="" ;;

@@ -9,6 +9,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
+import yaml  # type: ignore[import]
 from markup import C_STRING, ROOT, c_text
 
 ALERTS = ROOT / "packaging/monitoring/alerts.yml"
@@ -96,11 +97,12 @@ class Survey:
                 self.reports[name].add((RULE, code(rule)))
 
     def read_alerts(self, source: str) -> None:
-        for rule in source.split("- alert: ")[1:]:
-            alert, keys = rule.split()[0], dict(re.findall(r'\b(for|severity|runbook_url): "?([^\s"},]+)', rule))
-            if keys.get("runbook_url", "").startswith(RUNBOOK):
-                self.reports[keys["runbook_url"].removeprefix(RUNBOOK)].add(
-                    (ALERT, f"`{alert}` ({keys['severity']}, after {keys.get('for', '0s')})"))
+        rules = [rule for group in yaml.safe_load(source)["groups"] for rule in group["rules"] if "alert" in rule]
+        for rule in rules:
+            alert, runbook = rule["alert"], rule.get("annotations", {}).get("runbook_url", "")
+            if runbook.startswith(RUNBOOK):
+                self.reports[runbook.removeprefix(RUNBOOK)].add(
+                    (ALERT, f"`{alert}` ({rule['labels']['severity']}, after {rule.get('for', '0s')})"))
             else:
                 self.faults.append(f"{alert} has no runbook_url that begins with {RUNBOOK}")
 

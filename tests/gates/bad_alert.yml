@@ -1,3 +1,6 @@
 # A bad sample for the gates: an alert without a runbook.
-- alert: EtcdUnexplained
-  labels: {severity: warning}
+groups:
+  - name: bad
+    rules:
+      - alert: EtcdUnexplained
+        labels: {severity: warning}
