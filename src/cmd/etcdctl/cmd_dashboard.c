@@ -145,6 +145,7 @@ static int take_endpoints(struct dashboard *self)
                         .timeout_ms = ctl_timeout_ms(ctl)},
             .credentials = credentials,
             .token = options->auth_jwt_token[0] ? strdup(options->auth_jwt_token) : NULL,
+            .next = &self->members[(i + 1) % options->endpoints.count],
         };
     }
     return CTL_OK;

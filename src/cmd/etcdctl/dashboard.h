@@ -26,6 +26,7 @@ struct dashboard_member {
     struct bytes credentials;           /* the body of a login; empty: etcdctl does not log in */
     char *token;                        /* malloc's; NULL: none */
     uint64_t login_not_before_ms;
+    const struct dashboard_member *next; /* all endpoints form a ring */
 };
 
 /* Logs in, and waits for the answer. False only if the member has rejected the user or password:

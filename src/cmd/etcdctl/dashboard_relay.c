@@ -10,6 +10,7 @@
 #include "etcdctl/dashboard.h"
 #include "etcdserverpb.pb-c.h"
 #include "rpc/client.h"
+#include "rpc/http_target.h"
 #include "wire/json.h"
 
 #include <stdlib.h>
@@ -32,6 +33,7 @@ struct relay {
     struct buf refusal;   /* a body that is held back, because a new login may help */
     bool sends_own_token; /* etcdctl's, and not one of the page's */
     bool may_log_in;
+    bool is_document; /* the page itself, so no script is there to show an error */
 };
 
 /* The address holds the secret, so it must reach neither a cache nor another site. */
@@ -58,6 +60,36 @@ void dashboard_refuse(struct http_exchange *exchange, unsigned status, const cha
     begin_answer(exchange, status, BYTES_NONE, BYTES_NONE);
     http_response_body(exchange, buf_bytes(&body));
     http_response_end(exchange);
+}
+
+static const char *html_escaped(struct arena *arena, const char *text)
+{
+    AUTO(buf_done) struct buf out = {0};
+    for (; *text; text++)
+        CHECK(err_ok(buf_printf(&out, strchr("<>&\"'", *text) ? "&#%d;" : "%c", *text)));
+    return arena_copy_str(arena, buf_bytes(&out));
+}
+
+static void offer_other_members(struct relay *self, const char *failure)
+{
+    const struct dashboard_member *own = self->member;
+    struct arena *arena = &self->arena;
+    AUTO(buf_done) struct buf page = {0};
+    CHECK(err_ok(buf_printf(
+        &page,
+        "<!doctype html><html lang=\"en\"><title>No answer · Coracle</title>\n"
+        "<meta name=\"color-scheme\" content=\"light dark\">\n"
+        "<h1>No answer</h1><p>%s.<p><a href=\"\">Try again</a>, or %s\n",
+        html_escaped(arena, failure),
+        own->next == own ? "start the dashboard with other members in <code>--endpoints</code>."
+                         : "open another member:")));
+    for (const struct dashboard_member *other = own->next; other != own; other = other->next) {
+        const char *name = html_escaped(arena, other->authority);
+        CHECK(err_ok(buf_printf(&page, "<p><a href=\"../%s/\">%s</a>\n", name, name)));
+    }
+    begin_answer(self->exchange, 502, BYTES_LIT("text/html; charset=utf-8"), BYTES_NONE);
+    http_response_body(self->exchange, buf_bytes(&page));
+    http_response_end(self->exchange);
 }
 
 /* ---- etcdctl's login -------------------------------------------------------------------- */
@@ -159,9 +191,12 @@ static void on_fetched(void *ctx, err result, const struct client_page *page)
     } else if (http_response_has_begun(exchange)) {
         (result.code ? http_exchange_abort : http_response_end)(exchange);
     } else if (result.code) {
-        dashboard_refuse(exchange, 502,
-                         arena_printf(&self->arena, "No answer from %s: %s",
-                                      self->member->authority, page->failure));
+        const char *failure = arena_printf(&self->arena, "No answer from %s: %s",
+                                           self->member->authority, page->failure);
+        if (self->is_document)
+            offer_other_members(self, failure);
+        else
+            dashboard_refuse(exchange, 502, failure);
     } else if (blames_token(self, page->status)) {
         free(TAKE(self->member->token));
         proceed(self);
@@ -205,7 +240,9 @@ void dashboard_relay_start(struct client_pages *pages, struct dashboard_member *
     struct bytes authorization = http_exchange_header(exchange, "authorization");
     arena_init(arena, ARENA_BYTES);
     request->path = arena_printf(arena, "/status/%s", arena_copy_str(arena, target));
-    request->timeout_ms = ANSWER_MS;
+    self->is_document = http_target_path(target).len == 0;
+    if (!self->is_document) /* that keeps --command-timeout, as at the start */
+        request->timeout_ms = ANSWER_MS;
     request->waits = true;
     if (bytes_equal(http_exchange_method(exchange), BYTES_LIT("POST"))) {
         request->method = "POST";

@@ -16,7 +16,7 @@ from harness.waiting import wait_for
 
 from listeners import add_tls_listener
 from ops_common import BIN, BUILD, ETCD, ctl, enable_auth, status_of
-from status_common import PASSWORD, as_root, ask
+from status_common import PASSWORD, as_root, ask, parameter
 
 ODD_NAME = '<img><b>"\\&amp;</script>\x1b[2J\u202e' + "W" * 60
 ODD_NAME_SHOWN = ODD_NAME.replace("\x1b", "\\x1b").replace("\u202e", "\\u{202e}")
@@ -121,6 +121,23 @@ def check_failures(page, cluster):
     page.shows("No answer")
 
 
+def check_dashboard_names_the_cause(page, down, healthy):
+    dashboard = Live(BIN / "etcdctl", f"{down.client},{healthy.client}", ["dashboard", "--command-timeout=60s"])
+    address = wait_for(lambda: re.fullmatch(r"(http.*)\n", dashboard.text()), dashboard.errors)[1]
+    page.driver.get(address.replace(healthy.client, down.client))
+    page.shows(f"No answer from {down.client}: .*connection refused")
+    page.click(healthy.client)
+    page.shows("Healthy No alarms")
+    watch = "watch?q=" + parameter({"create_request": {"key": "aw=="}})
+    page.driver.execute_script("window.tabs = new AbortController(); window.watches = Array.from({length: 6},"
+                               " () => fetch(arguments[0], {cache: 'no-store', signal: tabs.signal}))", watch)
+    page.shows("No answer .* If six tabs run a live watch")
+    page.evaluate("tabs.abort()")
+    page.shows("Healthy No alarms")
+    dashboard.end(signal.SIGINT)
+    page.shows("No answer The browser cannot reach etcdctl dashboard")
+
+
 def main():
     cluster = Cluster(ETCD, 3, flags=["--enable-grpc-gateway=false", "--quota-backend-bytes=500000"])
     for member, name in zip(cluster.members, ("etcd01", ODD_NAME, "etcd03"), strict=True):
@@ -136,6 +153,8 @@ def main():
         check_sick_peer(page, cluster)
         check_sign_in(page, member)
         check_failures(page, cluster)
+        with Cluster(ETCD) as other:
+            check_dashboard_names_the_cause(page, member, other.members[0])
         assert page.errors() == []
 
 

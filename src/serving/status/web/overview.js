@@ -5,7 +5,7 @@ import {eventFeed, eventList} from "./events.js";
 import {UNKNOWN, ago, bytes, clock, count, duration, shortCount} from "./format.js";
 import {certificatesOf, hasLeader, membersOf, problemsOf, quotaOf, runOf, value} from "./report.js";
 import {href} from "./route.js";
-import {ask} from "./session.js";
+import {ask, isInDashboard} from "./session.js";
 import {visible} from "./text.js";
 import {healthOf} from "./verdict.js";
 
@@ -38,9 +38,6 @@ function sampleFeed(signal) {
     return samples;
   };
 }
-
-// The path under `etcdctl dashboard`: /SECRET/HOST:PORT/.
-const isInDashboard = /^\/[0-9a-f]{32}\/[^/]+:\d+\/$/.test(location.pathname);
 
 // A member chooses its own URLs, so only http and https become a link.
 function pageOf(member) {

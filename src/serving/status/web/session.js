@@ -7,6 +7,9 @@ let token = ""; // kept in memory only
 
 export const hasToken = () => token !== "";
 
+// The path under `etcdctl dashboard`: /SECRET/HOST:PORT/.
+export const isInDashboard = /^\/[0-9a-f]{32}\/[^/]+:\d+\/$/.test(location.pathname);
+
 // `status` is HTTP's, or 0 if there was no answer.
 class Failure extends Error {
   constructor(status, body) {
@@ -16,8 +19,18 @@ class Failure extends Error {
   }
 }
 
+// A browser does not say where a request got stuck. The dashboard itself reports a member that is down.
+function causeOf(error) {
+  if (error.name === "TimeoutError" || error.name === "AbortError") {
+    return "The request has timed out. If six tabs run a live watch, stop one: they can take all of the browser’s " +
+      "connections to this address. Otherwise the network, a tunnel or the member hangs";
+  }
+  return isInDashboard ? "The browser cannot reach etcdctl dashboard. Check that it still runs, and any SSH tunnel to it"
+    : `The browser cannot reach this address (${error.message}). The member, the network or a tunnel is down`;
+}
+
 function lost(error) {
-  throw new Failure(0, {message: `This member does not answer (${error.message})`});
+  throw new Failure(0, {message: causeOf(error)});
 }
 
 const bodyOf = response => response.json().catch(lost);
