@@ -29,9 +29,11 @@ int etcdutl_run_export(struct ctl *ctl, const void *opaque, struct strings args)
                                     .whole_cluster = options->whole_cluster};
     if (export_target_parse(options->target, &ctl->arena, &export.target, &why).code)
         return ctl_fail(CTL_BAD_ARGS, "%s", why);
-    err e = export_run(&export, &ctl->arena, &why);
+    bool is_new;
+    err e = export_run(&export, &ctl->arena, &is_new, &why);
     if (e.code)
         return ctl_fail(CTL_ERROR, "%s", why);
-    (void)printf("Wrote %s/member/snap/db\n", options->data_dir);
+    (void)printf(is_new ? "Wrote %s/member/snap/db\n" : "%s is already exported\n",
+                 options->data_dir);
     return CTL_OK;
 }

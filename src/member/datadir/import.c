@@ -217,6 +217,13 @@ uint64_t import_db_index(const struct io_fs *fs, const char *path)
     return source.facts.index;
 }
 
+struct cluster_version import_db_version(const struct io_fs *fs, const char *path)
+{
+    AUTO(source_done) struct source source = {0};
+    (void)source_open(&source, fs, path).code;
+    return source.facts.cluster_version;
+}
+
 static err find_members(const struct import *self, struct source *source)
 {
     const struct raft_snapshot *snapshot = &source->snap.snapshot;

@@ -45,6 +45,8 @@ MUST err import_find(struct import *self, const char **ret_reason);
 MUST err import_run(struct import *self, const char **ret_reason);
 /* 0 if the file cannot be read, or is the empty one that a failed start of etcd leaves. */
 uint64_t import_db_index(const struct io_fs *fs, const char *path);
+/* Its cluster version; major 0 if it has none, or cannot be read. */
+struct cluster_version import_db_version(const struct io_fs *fs, const char *path);
 /* Whether the store in this directory was taken over with just this frame. */
 bool import_is_frame(const struct io_fs *fs, const char *parent, uint64_t store_index,
                      uint64_t frame_index);

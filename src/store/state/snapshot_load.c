@@ -69,6 +69,7 @@ static void fact_of_cluster(struct snapshot_facts *facts, struct bytes key, stru
     struct cluster_version version;
     if (bytes_equal(key, BYTES_LIT("clusterVersion")) &&
         err_ok(cluster_version_parse(value, &version))) {
+        facts->cluster_version = version;
         facts->is_before_3_6 |= v2_tree_is_served(version);
         facts->is_too_new |= cluster_version_is_too_new(version);
     }

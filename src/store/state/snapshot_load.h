@@ -24,6 +24,7 @@ struct snapshot_facts {
     struct bytes version;    /* storageVersion; empty: none (3.5 and older) */
     int64_t scheduled;       /* compact revision; -1: none */
     int64_t finished;
+    struct cluster_version cluster_version; /* major 0: none */
     /* etcd 3.5 or older may have run on the file, so its term and members may be stale. Those
      * versions leave the storage version of a newer etcd's snapshot in place. */
     bool is_before_3_6;

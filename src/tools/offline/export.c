@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/seed.h"
+#include "datadir/import.h"
 #include "datadir/log_replay.h"
 #include "datadir/startup.h"
 #include "io/read_only.h"
@@ -18,6 +19,7 @@
 #include "wal/snap_file.h"
 #include "wire/splice.h"
 
+#include <dirent.h>
 #include <inttypes.h>
 
 #define FIRST_CLUSTER_FIELD    1300 /* of InternalRaftRequest: version, attributes, downgrade */
@@ -39,7 +41,7 @@ struct exporting {
     bool is_running; /* the member is, so nothing is written or locked */
     bool booted;
     bool differs; /* from what the log and our store add up to */
-    const char *snap_dir;
+    const char *snap_dir, *db_path;
 };
 
 static err refuse(struct exporting *self, err e, const char *what)
@@ -63,17 +65,27 @@ static err settings(struct exporting *self)
     return ERR_USAGE;
 }
 
+static err find_store(const struct exporting *self)
+{
+    uint64_t index;
+    return storage_store_find(offline_fs(),
+                              arena_printf(self->arena, "%s/member/store", self->options->data_dir),
+                              UINT64_MAX, &index);
+}
+
 /* A start would begin a new member where there is none. */
 static err is_member(struct exporting *self)
 {
-    uint64_t index;
-    err e = storage_store_find(
-        offline_fs(), arena_printf(self->arena, "%s/member/store", self->options->data_dir),
-        UINT64_MAX, &index);
+    err e = find_store(self);
     if (err_ok(e) || self->options->may_take_over)
         return OK;
+    struct cluster_version etcds = import_db_version(offline_fs(), self->db_path);
+    const char *instead = arena_printf(
+        self->arena, ", only etcd's database of cluster version %u.%u, as after an export",
+        etcds.major, etcds.minor);
     *self->ret_reason =
-        arena_printf(self->arena, "%s holds no member of this server", self->options->data_dir);
+        arena_printf(self->arena, "%s holds no member of this server%s", self->options->data_dir,
+                     etcds.major && err_is(e, ERR_NOT_FOUND) ? instead : "");
     return e;
 }
 
@@ -369,6 +381,7 @@ static struct exporting *exporting_new(const struct export_options *options, str
     self->arena = arena;
     self->ret_reason = ret_reason;
     self->snap_dir = arena_printf(arena, "%s/member/snap", options->data_dir);
+    self->db_path = arena_printf(arena, "%s/db", self->snap_dir);
     *ret_reason = NULL;
     return self;
 }
@@ -420,20 +433,72 @@ static err hand_over(struct exporting *self)
     return e.code ? refuse(self, e, "cannot give root's files to the owner of their folder") : OK;
 }
 
-err export_run(const struct export_options *options, struct arena *arena, const char **ret_reason)
+static bool has_only_stores_aside(const struct exporting *self)
 {
-    struct exporting *self = exporting_new(options, arena, ret_reason);
+    DIR *listing = opendir(arena_printf(self->arena, "%s/member/store", self->options->data_dir));
+    if (!listing)
+        return false;
+    size_t aside = 0, others = 0;
+    for (const struct dirent *entry; (entry = readdir(listing));) {
+        if (strstr(entry->d_name, ".aside"))
+            aside++;
+        else if (entry->d_name[0] != '.')
+            others++;
+    }
+    (void)closedir(listing);
+    return aside && !others;
+}
+
+/* An earlier export has given up our store, and its db suits the log and the target. If etcd has
+ * run since, only the store that was set aside shows that ours is not simply lost. That is enough
+ * for doing nothing, as in a Pod's init container, but not for removing anything. */
+static bool is_written_already(const struct exporting *self)
+{
+    const struct export_options *options = self->options;
+    const struct io_fs fs = io_fs_read_only();
+    const char *dir = *options->wal_dir
+                          ? options->wal_dir
+                          : arena_printf(self->arena, "%s/member/wal", options->data_dir);
+    struct wal_log *log;
+    struct wal_log_recovery found;
+    if (!err_is(find_store(self), ERR_NOT_FOUND) ||
+        wal_log_open(&(struct wal_log_config){.fs = &fs, .dir = dir}, &log, &found,
+                     &(struct wal_fault){0})
+            .code)
+        return false;
+    wal_log_free(log);
+    uint64_t index = import_db_index(&fs, self->db_path);
+    struct cluster_version version = import_db_version(&fs, self->db_path);
+    bool is_untouched = index == found.snapshot.index && index == found.state.commit;
+    bool is_etcds =
+        index >= found.snapshot.index && !options->remove_store && has_only_stores_aside(self);
+    return version.major && (is_untouched || is_etcds) &&
+           (!options->target.major || cluster_version_compare(version, options->target) <= 0) &&
+           !startup_log_is_locked(offline_fs(), dir);
+}
+
+static err write_export(struct exporting *self)
+{
     err e = open_member(self);
     if (err_ok(e)) {
         e = write_all(self);
         if (e.code)
-            (void)refuse(self, e, arena_printf(arena, "cannot write %s", self->snap_dir));
+            (void)refuse(self, e, arena_printf(self->arena, "cannot write %s", self->snap_dir));
     }
     if (err_ok(e) && self->differs)
         e = close_and_set_aside(self);
     else
         close_member(self);
     config_done(&self->config);
+    return e;
+}
+
+err export_run(const struct export_options *options, struct arena *arena, bool *ret_is_new,
+               const char **ret_reason)
+{
+    struct exporting *self = exporting_new(options, arena, ret_reason);
+    bool is_new = !is_written_already(self);
+    err e = is_new ? write_export(self) : OK;
     if (err_ok(e) && options->remove_store) {
         e = offline_remove_tree(IO_CWD, arena_printf(arena, "%s/member/store", options->data_dir),
                                 2);
@@ -442,6 +507,8 @@ err export_run(const struct export_options *options, struct arena *arena, const 
     }
     if (err_ok(e))
         e = hand_over(self);
+    if (err_ok(e))
+        *ret_is_new = is_new;
     if (e.code && !*ret_reason)
         *ret_reason = err_text(e);
     return e;

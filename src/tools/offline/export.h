@@ -5,7 +5,8 @@
  * Our store stays beside it. Whichever server runs next, its data is the newer: ours takes an
  * etcd's over at a start (datadir/import.h).
  * If the export differs from our store (a lower cluster version, nodes of the v2 API in etcd's
- * form), our store is set aside, so that both servers go on from the export.
+ * form), our store is set aside, so that both servers go on from the export. A repetition then
+ * writes nothing.
  *
  * Thread: the program's.  Errors: *ret_reason, in the arena, is for people. */
 #pragma once
@@ -31,7 +32,7 @@ MUST err export_target_parse(const char *text, struct arena *arena,
                              struct cluster_version *ret_target, const char **ret_reason);
 
 /* No server may run on it. Fails: ERR_NOT_FOUND, ERR_LOCKED, ERR_CORRUPT, ERR_DISK_FULL, … */
-MUST err export_run(const struct export_options *options, struct arena *arena,
+MUST err export_run(const struct export_options *options, struct arena *arena, bool *ret_is_new,
                     const char **ret_reason);
 
 /* The store alone, as a snapshot in a file that is written beside and then named. The member may be

@@ -463,7 +463,7 @@ static err restore(struct restoring *self)
                                         .remove_store = true,
                                         .target = options->target,
                                         .whole_cluster = true};
-    return export_run(&etcd, self->arena, self->ret_reason);
+    return export_run(&etcd, self->arena, &(bool){0}, self->ret_reason);
 }
 
 /* Scripts start the member as soon as they read one of these lines, so all of them come last. */

@@ -143,6 +143,20 @@ def unfinished_v2_write(args):
         cluster.start().halt(kill=False)
         for member in cluster.members:
             cluster.export(member, "--whole-cluster")
+
+        # An operator repeats the export on all hosts, because it has failed on one.
+        def refuses(version, *more):
+            done = cluster.tool("etcdutl", "export", "--data-dir", member.dir, "--target-version", version, *more)
+            return done.returncode and "only etcd's database of cluster version 3.4" in done.stdout
+        assert refuses("3.3")
+        for more in [], ["--remove-store"], ["--remove-store"]:
+            cluster.export(member, "--whole-cluster", *more)
+        cluster.start(cluster.theirs).facts(cluster.settle())
+        member = cluster.members[0]  # its store is only set aside
+        assert refuses("3.4"), "etcd runs"
+        cluster.halt(kill=True)
+        assert refuses("3.4", "--remove-store")
+        cluster.export(member)  # as an init container does when its Pod restarts
         cluster.start(cluster.theirs).facts(cluster.settle())
 
 
