@@ -502,8 +502,11 @@ err observation_explain(const struct observation *self, const char **ret_reason)
     *ret_reason = self->objection.reason;
     TRY(self->objection.error);
     *ret_reason = why ? FORMAT("%s; %s", self->cause.reason, why) : self->cause.reason;
-    if (self->facts.store == PART_INTACT && self->facts.log != PART_FOREIGN &&
-        !err_is(self->cause.error, ERR_LOCKED))
+    /* Such a log may be intact, and a salvage would lack its newest writes. */
+    bool is_only_barred = err_is(self->cause.error, ERR_LOCKED) ||
+                          err_is(self->cause.error, ERR_READ_ONLY) ||
+                          err_is(self->cause.error, ERR_ACCESS);
+    if (self->facts.store == PART_INTACT && self->facts.log != PART_FOREIGN && !is_only_barred)
         *ret_reason = FORMAT(
             "%s. To save the keys, run etcdutl snapshot "
             "salvage FILE --data-dir %s",

@@ -5,7 +5,8 @@ const char *remedy_of(err e)
     if (err_is(e, ERR_ACCESS))
         return "give the folder and its files to the user that runs this member (chown -R)";
     if (err_is(e, ERR_READ_ONLY))
-        return "mount it for writing, or allow the service to write there";
+        return "under systemd, add the folder to ReadWritePaths= with `systemctl edit etcd`; "
+               "otherwise check its mount and the disk (dmesg)";
     if (err_is(e, ERR_DISK_FULL))
         return "free space on that disk; `df -i` shows whether it lacks inodes";
     if (err_is(e, ERR_LOCKED))

@@ -37,6 +37,9 @@ CHANGE(ALWAYS, "3.6.0",
 CHANGE(ALWAYS, "3.5.0",
        "a failed precondition, such as a lease that exists, has the HTTP status 400, not 412",
        "JSON clients that test the status", "Test for `code` 9.")
+CHANGE(ALWAYS, "3.5.0", "the member list needs a quorum if etcdctl or a Go client from 3.5 on asks",
+       "scripts that run `etcdctl member list` in an outage, and Portworx's kvdb",
+       "Add `--consistency=s`, or `WithSerializable` in a Go client from 3.6 on.")
 CHANGE(ALWAYS, "3.7.0", "a range with `keys_only` leaves out `lease`",
        "programs that find leases with `get --keys-only` or `WithKeysOnly`", "Read the values too.")
 CHANGE(ALWAYS, "3.4.38, 3.5.24, 3.6.6",

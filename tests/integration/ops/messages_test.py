@@ -60,6 +60,7 @@ def check_read_only():
                        *member.args(), "--data-dir", data, status=1)
             last = done.stderr.splitlines()[-1]
             assert "read-only file system" in last and data in last, last
+            assert "ReadWritePaths=" in last.partition(" mount")[0] and "salvage" not in last, last
 
 
 def check_quota():

@@ -59,7 +59,9 @@ def names_the_changes(args, version):
         member.once("auth/role/add", name="app")
         member.once("auth/user/grant", user="ann", role="app")
         cluster.grant("app", "a")
-        assert not cluster.preflight(member).has("warn", "change", "need a login")
+        report = cluster.preflight(member)
+        assert not report.has("warn", "change", "need a login")
+        assert report.has("warn", "change", "member list needs a quorum") == (cluster.minor in ("3.3", "3.4")), report
         cluster.enable_authentication()
         before = habits(cluster, member)
         cluster.snapshot(member)  # etcd writes its db first
