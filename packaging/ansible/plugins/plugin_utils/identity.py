@@ -8,7 +8,7 @@ from typing import Iterator
 
 from ..module_utils.host import Failure
 from .inventory import Member
-from .record import Record
+from .record import Record, Restore
 
 
 def named_folder(options: Member) -> Path:
@@ -49,7 +49,8 @@ def fits(record: Record, members: list[Member]) -> bool:
     tokens = {member.survey.token for member in members} - {""}
     if tokens:
         return not tokens.isdisjoint([record.token, *record.restore.get("tokens", [])])
-    return bool(record.token) and not record.restore.get("serves") and record.restore.get("hosts") == digest(members)
+    return (bool(record.token) and record.restore_stage < Restore.SERVING and
+            record.restore.get("hosts") == digest(members))
 
 
 def locate(members: list[Member], playbook: str) -> tuple[Path, bool]:

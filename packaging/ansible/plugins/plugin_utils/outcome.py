@@ -10,6 +10,7 @@ from ansible import constants
 from ..module_utils import files
 from . import undoing
 from .cluster import Cluster
+from .record import Restore
 
 
 def journal(cluster: Cluster) -> Path:
@@ -58,7 +59,7 @@ def state_of_restore(cluster: Cluster) -> list[str]:
     begun, prepared = cluster.record.restore, cluster.results.get("coracle_restore", {})
     if not begun or begun["label"] != prepared.get("label"):
         return ["This run has replaced no data."]
-    if begun.get("serves"):
+    if cluster.record.restore_stage >= Restore.SERVING:
         state = "The data is restored, and the cluster serves. The same command will not restore it again."
     else:
         state = "The restore has begun. The cluster may be down, or lack its users, until the restore is complete."

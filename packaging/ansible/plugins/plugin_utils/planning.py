@@ -9,7 +9,7 @@ from ..module_utils.host import Failure, Result, is_older
 from . import authority, identity, report, restoring, settings, variables
 from .cluster import Cluster, Listed, find, hosts_of, parse_members
 from .inventory import PEER_PORT, Member, refuse, url
-from .record import new_label
+from .record import Restore, new_label
 
 
 @dataclass
@@ -44,8 +44,8 @@ def check_record(cluster: Cluster, members: list[Member], playbook: str) -> None
                f"belongs to a cluster whose folder is not {cluster.folder}. Set coracle_dir, or copy the folder back.")
     if playbook != "restore":
         # Until each host has its new keys and settings, only a lost host justifies another playbook.
-        awaits_hosts = record.restore.get("awaits_hosts") and playbook not in ("replace", "remove")
-        if awaits_hosts or (record.restore and not record.restore.get("serves")):
+        needed = Restore.SERVING if playbook in ("replace", "remove") else Restore.CONFIGURED
+        if Restore.NONE < record.restore_stage < needed:
             raise Failure("A restore is not complete. Run restore again.")
         if record.initial_cluster and playbook != "deploy":
             raise Failure("The first deploy is not complete. Run deploy again.")

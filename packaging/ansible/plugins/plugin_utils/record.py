@@ -5,6 +5,7 @@ import json
 import secrets
 import time
 from dataclasses import asdict, dataclass, field
+from enum import IntEnum
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +18,15 @@ BOTH_TRUSTED = 1
 CLIENTS_SWITCHED = 2
 MEMBERS_SWITCHED = 3
 OLD_DROPPED = 4
+
+
+class Restore(IntEnum):
+    """How far the recorded restore has come."""
+    NONE = 0
+    COMMITTED = 1  # the hosts swap their data, and no member has started
+    SWAPPED = 2
+    SERVING = 3  # a majority serves, with its users
+    CONFIGURED = 4  # each host has its new keys and settings
 
 
 def new_label() -> str:
@@ -50,6 +60,26 @@ class Record:
 
     def save(self, folder: Path) -> bool:
         return files.write(folder / "record.json", json.dumps(asdict(self), indent=2, sort_keys=True).encode())
+
+    # Only these two know the stage's keys. The file keeps them apart, because the playbooks of 0.6 may read it.
+    @property
+    def restore_stage(self) -> Restore:
+        if not self.restore:
+            return Restore.NONE
+        if not self.restore.get("serves"):
+            return Restore.COMMITTED if self.restore.get("is_unstarted") else Restore.SWAPPED
+        return Restore.SERVING if self.restore.get("awaits_hosts") else Restore.CONFIGURED
+
+    def note_restore(self, stage: Restore) -> bool:
+        """The work of this stage is done. Returns whether that is news."""
+        keys = {Restore.COMMITTED: {"is_unstarted": True, "awaits_hosts": True},
+                Restore.SWAPPED: {"is_unstarted": False},
+                Restore.SERVING: {"serves": True},
+                Restore.CONFIGURED: {"awaits_hosts": False}}[stage]
+        if not self.restore or all(self.restore.get(key, False) == value for key, value in keys.items()):
+            return False
+        self.restore.update(keys)
+        return True
 
     def begin_next_stage(self) -> None:
         self.rotation += 1

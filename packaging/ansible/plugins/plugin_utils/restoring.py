@@ -19,6 +19,7 @@ from ..module_utils.host import Failure, Result
 from . import hosts, identity, report, settings, steps, undoing
 from .cluster import Cluster, parse_members
 from .inventory import Member, refuse
+from .record import Restore
 
 REVISION_MARGIN = 10**9
 ARCHIVE_FLAGS = {"time": "--time", "revision": "--rev", "timeline": "--timeline"}
@@ -99,7 +100,7 @@ def goes_on(cluster: Cluster, members: list[Member], request: str) -> bool:
     record, begun, voters = cluster.record, cluster.record.restore, [m for m in members if not m.is_replica]
     if not begun or cluster.options.flag("start_over"):
         return False
-    if not begun.get("serves"):
+    if record.restore_stage < Restore.SERVING:
         return begun["request"] == request and all(m.survey.has_data or begun["label"] in m.survey.staged
                                                    for m in voters)
     *backup, first_voters = json.loads(begun["request"])
@@ -136,7 +137,7 @@ def survivors(cluster: Cluster, members: list[Member]) -> list[Member]:
         if not found:
             raise Failure(f"coracle_survivor={word} names no host with {source_of(cluster)[0]}.")
         return found
-    if begun and not begun.get("serves"):
+    if begun and cluster.record.restore_stage < Restore.SERVING:
         raise Failure("\n".join(["Another restore is not complete, so the hosts' data cannot be compared. Give "
                                  f"coracle_snapshot. A survivor's is in {cluster.folder}.", *undoing.advice(cluster)]))
     if any(member.survey.listed for member in members):
@@ -255,8 +256,8 @@ def commit(cluster: Cluster) -> None:
     record.initial_cluster, record.restored_revision = "", int(prepared["revision"])
     former_tokens = sorted({str(member.survey.token) for member in cluster.planned("hosts")})
     record.restore = {"request": str(prepared["request"]), "label": str(prepared["label"]), "tokens": former_tokens,
-                      "hosts": identity.digest(cluster.planned("hosts")), "awaits_hosts": True, "undo": undo,
-                      "is_unstarted": True}
+                      "hosts": identity.digest(cluster.planned("hosts")), "undo": undo}
+    record.note_restore(Restore.COMMITTED)
     cluster.save()
     (cluster.folder / FROM_ARCHIVE).unlink(missing_ok=True)
 
@@ -279,7 +280,7 @@ def backup_settings(cluster: Cluster) -> None:
 def users(cluster: Cluster) -> None:
     """The backup may lack authentication, or the users of the hosts' backups. So each host in turn tries to set them up
     as soon as a majority serves."""
-    if (not cluster.record.restore.get("serves") and cluster.has_started_majority() and
+    if (cluster.record.restore_stage < Restore.SERVING and cluster.has_started_majority() and
             cluster.here.host not in cluster.behind("configured")):
         cluster.member_list(min(steps.SETTLING_S, cluster.timeout_s))
         steps.users(cluster)

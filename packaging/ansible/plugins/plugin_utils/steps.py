@@ -11,7 +11,7 @@ from ..module_utils.host import Failure, Result
 from . import authority, report, settings, undoing
 from .cluster import Cluster, Listed, find, hosts_of
 from .inventory import Member
-from .record import OLD_DROPPED, STEADY
+from .record import OLD_DROPPED, STEADY, Restore
 
 # A cluster refuses changes of members for some seconds after a member has connected.
 SETTLING_S = 30
@@ -39,7 +39,7 @@ def begin_record(cluster: Cluster) -> None:
 
 def enrol(cluster: Cluster) -> None:
     """Records the members, and makes their certificates and the operator's files."""
-    was_unstarted = cluster.record.restore.pop("is_unstarted", False)  # all hosts have swapped their data
+    was_unstarted = cluster.record.note_restore(Restore.SWAPPED)
     if cluster.by_hand:
         if was_unstarted:
             cluster.save()
@@ -75,8 +75,7 @@ def users(cluster: Cluster) -> None:
         if not path.exists():
             cluster.write(path.name, secrets.token_urlsafe(24).encode() + b"\n")
         cluster.etcdctl(users=wanted, password=path.read_text())
-    if record.restore and not record.restore.get("serves"):
-        record.restore["serves"] = True  # other playbooks may now fix what the drill or the doctor finds
+    if record.note_restore(Restore.SERVING):  # other playbooks may now fix what the drill or the doctor finds
         if cluster.by_hand:  # its hosts have no token, and replace may change their addresses
             header = json.loads(cluster.ask("member", "list", "--write-out=json", patience_s=SETTLING_S))["header"]
             record.restore["cluster_id"] = f"{header['cluster_id']:x}"
@@ -106,7 +105,7 @@ def schedule(cluster: Cluster) -> Result:
     if cluster.record.initial_cluster:
         cluster.record.initial_cluster = ""
         cluster.save()
-    if not cluster.behind("configured") and cluster.record.restore.pop("awaits_hosts", False):
+    if not cluster.behind("configured") and cluster.record.note_restore(Restore.CONFIGURED):
         cluster.save()
     entries = [(member, find(listed, member)) for member in cluster.planned("enrol")]
     return {"restart": hosts_of(due),
@@ -258,8 +257,8 @@ def finish(cluster: Cluster) -> Result:
             record.leaving.pop(member.name, None)
         if cluster.playbook == "restore":
             record.restore = {}
-        for key in "tokens", "awaits_hosts":  # the rest keeps the repeated command from restoring again
-            record.restore.pop(key, None)
+        record.restore.pop("tokens", None)  # the rest keeps the repeated command from restoring again
+        record.note_restore(Restore.CONFIGURED)
         cluster.save()
     backups = [f"{member.host}: {line}" for member in cluster.planned("hosts")
                for line in member.get("backed_up", {}).get("report", [])]

@@ -9,12 +9,13 @@ import shlex
 from ..module_utils.host import Failure, Result
 from .cluster import Cluster, hosts_of
 from .inventory import Member
+from .record import Restore
 
 
 def unstarted(cluster: Cluster) -> Result:
     """What `note` has returned for a restore that has started no member. Some hosts may still run the old cluster."""
     begun = cluster.record.restore
-    return dict(begun["undo"]) if begun.get("is_unstarted") else {}
+    return dict(begun["undo"]) if cluster.record.restore_stage == Restore.COMMITTED else {}
 
 
 def note(cluster: Cluster, label: str, source: list[str]) -> Result:
