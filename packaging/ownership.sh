@@ -4,12 +4,18 @@
 
 BACKUP_UNITS="etcd-backup.timer etcd-backup.service etcd-archive.service etcd-drill.timer etcd-drill.service"
 
-# By words that each release has, because no list records what a tarball has installed.
+# Each of our units has this line, which systemd ignores. Up to 0.6.1 they had only the words below. Keep
+# those in the units, because an older installer looks for them. Ansible's host.py has a tested copy.
+UNIT_MARK="^X-Coracle=yes$"
+OLD_SERVER_WORDS="^Description=.*\(Coracle\)$"
+OLD_BACKUP_WORDS="etcd-backup\(8\)|^Description=(A .* of etcd's .* each night|Metrics of etcd's backups)$"
+
+# By its contents, because no list records what a tarball has installed.
 is_our_file() { # path
     if head -c 4 "$1" 2>/dev/null | grep -q ELF; then
         grep -qi coracle "$1"
     else
-        grep -qs -e '^Description=.*(Coracle)$' -e 'etcd-backup(8)' -e "^Description=A .* of etcd's .* each night$" "$1"
+        grep -Eqs "$UNIT_MARK|$OLD_SERVER_WORDS|$OLD_BACKUP_WORDS" "$1"
     fi
 }
 

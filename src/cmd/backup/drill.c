@@ -62,11 +62,13 @@ static int check_owner(struct reading *reading, const struct archive_timeline *t
 {
     const struct archive_root_row owner = reading_owner(reading, timeline);
     if (owner.cluster_id && owner.cluster_id != probe->cluster_id)
-        return ctl_fail(CTL_ERROR, "a restore takes %s, but this is cluster %" PRIx64,
-                        reading_timeline(reading, timeline), probe->cluster_id);
+        return ctl_fail(CTL_ERROR, "a restore takes %s, but this is cluster %" PRIx64 " [%s]",
+                        reading_timeline(reading, timeline), probe->cluster_id,
+                        PROBLEM_ID("archive-timeline"));
     if (archive_histories_differ(owner.history_id, probe->history_id))
-        return ctl_fail(CTL_ERROR, "a restore takes %s, but this cluster has history %016" PRIx64,
-                        reading_timeline(reading, timeline), probe->history_id);
+        return ctl_fail(
+            CTL_ERROR, "a restore takes %s, but this cluster has history %016" PRIx64 " [%s]",
+            reading_timeline(reading, timeline), probe->history_id, PROBLEM_ID("archive-timeline"));
     return CTL_OK;
 }
 

@@ -2,6 +2,7 @@
 
 #include "archive/moment.h"
 #include "backup/moment.h"
+#include "base/log.h"
 #include "base/units.h"
 
 #include <inttypes.h>
@@ -87,9 +88,10 @@ int snapshot_goal_choose_timeline(struct snapshot_goal *self, struct reading *re
     if (!rival && archive_now_ms() < self->timeline->first_ms + NOTICE_MS)
         rival = other_cluster(reading, self->timeline, false);
     if (rival)
-        return ctl_fail(
-            CTL_ERROR, "%s and %s may both cover that moment: choose one with --timeline",
-            reading_timeline(reading, rival), reading_timeline(reading, self->timeline));
+        return ctl_fail(CTL_ERROR,
+                        "%s and %s may both cover that moment: choose one with --timeline [%s]",
+                        reading_timeline(reading, rival), reading_timeline(reading, self->timeline),
+                        PROBLEM_ID("archive-timeline"));
     if (other)
         (void)fprintf(stderr, "Warning: this is %s. The archive also has %s, which ends at %s.\n",
                       reading_timeline(reading, self->timeline), reading_timeline(reading, other),

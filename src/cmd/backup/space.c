@@ -3,6 +3,7 @@
 #include "backup/settings.h"
 #include "backup/step.h"
 #include "base/check.h"
+#include "base/log.h"
 #include "base/size.h"
 #include "config/service_settings.h"
 #include "io/disk.h"
@@ -123,7 +124,8 @@ bool space_explains_failure(const struct space *self, uint64_t bytes)
         return false;
     if (space_lack(self, bytes))
         size_text(space_lack(self, bytes), lack);
-    backup_say(0, "%s; free %s, or choose another disk", refusal, lack);
+    backup_say(0, "%s; free %s, or choose another disk [%s]", refusal, lack,
+               PROBLEM_ID("backup-space"));
     return true;
 }
 

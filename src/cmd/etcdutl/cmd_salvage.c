@@ -64,8 +64,12 @@ int etcdutl_run_salvage(struct ctl *ctl, const void *opaque, struct strings args
     progress_end();
     if (e.code)
         return ctl_fail(CTL_ERROR, "%s", why);
-    (void)printf("Wrote %s with revision %" PRId64 " (entry %" PRIu64 ") from %s\n", salvage.file,
-                 result.revision, result.index, result.store_dir);
+    if (strcmp(ctl->options.write_out, "json") == 0)
+        (void)printf("{\"revision\":%" PRId64 ",\"index\":%" PRIu64 "}\n", result.revision,
+                     result.index);
+    else
+        (void)printf("Wrote %s with revision %" PRId64 " (entry %" PRIu64 ") from %s\n",
+                     salvage.file, result.revision, result.index, result.store_dir);
     (void)fflush(stdout);
     tell_what_it_may_lack(&result);
     return CTL_OK;

@@ -26,7 +26,8 @@ static const struct command snapshot_commands[] = {
     {.name = "salvage",
      .use = "snapshot salvage <filename> --data-dir {data dir} [flags]",
      .brief = "Writes a snapshot from a stopped member's store, even without its write-ahead log",
-     .more = "It changes none of the member's files, and says what the snapshot may lack.",
+     .more = "It changes none of the member's files, and says what the snapshot may lack.\n"
+             "With -w json it prints the snapshot's revision and index.",
      .flags = salvage_flags,
      .options_bytes = sizeof(struct data_dir_options),
      .hashes = true,

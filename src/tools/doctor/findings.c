@@ -80,6 +80,8 @@ void findings_add(struct findings *self, struct finding finding)
     finding.subject = findings_tame(self->arena, finding.subject);
     finding.text = findings_tame(self->arena, finding.text);
     finding.remedy = findings_tame(self->arena, finding.remedy);
+    if (finding.values)
+        finding.values = arena_copy_str(self->arena, bytes_str(finding.values));
     if (is_known(self, &finding))
         return;
     self->items[self->count] = ARENA_NEW(self->arena, struct finding);
@@ -126,6 +128,8 @@ err findings_put_json(const struct findings *self, struct buf *out)
         TRY(put_field(out, ",\"remedy\":", finding->remedy));
         if (finding->problem[0])
             TRY(put_field(out, ",\"problem\":", finding->problem));
+        if (finding->values)
+            TRY(buf_printf(out, ",\"values\":%s", finding->values));
         TRY(buf_printf(out, "}"));
     }
     return buf_printf(out, "]}\n");

@@ -20,6 +20,7 @@ struct finding {
     const char *remedy; /* NULL: none */
     /* Its identifier (base/log.h). If NULL, findings_add derives it from the rule. */
     const char *problem;
+    const char *values; /* the text's figures as a JSON object, for scripts; NULL: none */
 };
 
 struct findings {
@@ -41,5 +42,6 @@ bool findings_have_failure(const struct findings *self);
 /* One line each. Fails: ERR_LIMIT. */
 MUST err findings_put_text(const struct findings *self, struct buf *out);
 /* {"failed":false,"findings":[{"level":…,"rule":…,"subject":…,"text":…,"remedy":…,
- * "problem":…},…]} and a newline. Only warnings and failures have a problem. Fails: ERR_LIMIT. */
+ * "problem":…,"values":…},…]} and a newline. Only warnings and failures have a problem. Fails:
+ * ERR_LIMIT. */
 MUST err findings_put_json(const struct findings *self, struct buf *out);

@@ -156,11 +156,17 @@ static const char *report(struct host *host, const struct observation *seen)
 static void report_log_end(struct host *host, const struct observation *seen)
 {
     const struct wal_log_recovery *log = &seen->boot->log_recovery;
-    if (seen->facts.log == PART_INTACT && !member_runs(host))
-        host_say(host, FINDING_OK, "log-end",
-                 TEXT("its log ends at term %" PRIu64 ", entry %" PRIu64 ", in cluster %" PRIx64,
-                      log->last_term, log->last_index, seen->boot->cluster_id),
-                 "");
+    if (seen->facts.log != PART_INTACT || member_runs(host))
+        return;
+    /* The playbooks up to 0.6.1 read the text. */
+    const char *text =
+        TEXT("its log ends at term %" PRIu64 ", entry %" PRIu64 ", in cluster %" PRIx64,
+             log->last_term, log->last_index, seen->boot->cluster_id);
+    const char *values =
+        TEXT("{\"term\":%" PRIu64 ",\"index\":%" PRIu64 ",\"cluster_id\":\"%" PRIx64 "\"}",
+             log->last_term, log->last_index, seen->boot->cluster_id);
+    findings_add(&host->facts.start,
+                 (struct finding){FINDING_OK, "log-end", host->facts.name, text, .values = values});
 }
 
 static void take_identity(struct host *host, const struct observation *seen)

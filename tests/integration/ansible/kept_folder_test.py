@@ -5,6 +5,7 @@
 import importlib
 import json
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -121,6 +122,28 @@ def other_systems_get_the_static_deb():
         assert list(cluster_of("upgrade", surveys=hosts).plan["packages"].values()) == list(map(str, expected))
 
 
+def installers_and_playbooks_know_the_same_units():
+    host, backups = plugin("module_utils.host"), plugin("modules.backups")
+    shells = run("sh", "-c", '. "$0"; printf "%s\\n" "$UNIT_MARK" "$OLD_BACKUP_WORDS"', ROOT / "packaging/ownership.sh").stdout
+    assert shells.splitlines() == [host.UNIT_MARK, host.OLD_BACKUP_WORDS]
+    units = [path.read_text() for path in (ROOT / "packaging/systemd").iterdir() if path.suffix in (".service", ".timer")]
+    for unit in *units, backups.METRICS_SOCKET, backups.METRICS_SERVICE:
+        for dropped, status in ("X-Coracle", 0), ("Description|Documentation", 0), ("X-Coracle|Description|Documentation", 1):
+            Path("unit").write_text(re.sub(f"(?m)^(#|{dropped}).*", "", unit))
+            run("sh", "-c", '. "$0"; is_our_file unit', ROOT / "packaging/ownership.sh", status=status)
+
+
+def a_restore_by_0_6_holds_up_the_same_playbooks():
+    path = Path("coracle/production/record.json")
+    before = path.read_text()
+    for keys, held in (({"awaits_hosts": True}, ["renew", "replace"]), ({}, ["renew", "replace"]),
+                       ({"awaits_hosts": True, "serves": True}, ["renew"]), ({"serves": True}, [])):
+        path.write_text(json.dumps(json.loads(before) | {"restore": {"label": "x"} | keys}))
+        assert held == [playbook for playbook in ("renew", "replace")
+                        if "restore is not complete" in str(cluster_of(playbook, coracle_member="etcd3"))], keys
+    path.write_text(before)
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as home:
         for archive in build_collection(home), ROOT / "tests/data/ansible-1/home.tar.xz":
@@ -129,6 +152,8 @@ if __name__ == "__main__":
         os.chdir(home)
         sys.path.insert(0, home)
         a_deploy_changes_no_key_and_no_setting()
+        a_restore_by_0_6_holds_up_the_same_playbooks()
+        installers_and_playbooks_know_the_same_units()
         the_hosts_choose_the_folder()
         clusters_by_hand_take_no_stranger()
         only_unknown_names_are_reported()

@@ -213,7 +213,8 @@ def few_inodes(site):
 def drills(site):
     """Only the member's disk has a reserve."""
     site.leave_free(RESERVE_MIB + STORE_MIB)
-    assert LACK in site.run("drill", site.archive.place, status=1)
+    said = site.run("drill", site.archive.place, status=1)
+    assert LACK in said and "[backup-space]" in said, said
     site.leave_free(STORE_MIB)
     site.archive.environment["BACKUP_MEMBER_DIR"] = site.archive.scratch
     follower = site.archive.follow(site.cluster.endpoints(), "--drill-interval=500ms", "--temp-dir", site.disk)

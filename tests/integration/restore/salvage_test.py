@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """`etcdutl snapshot salvage`: the data of a store whose write-ahead log is damaged or lost."""
+import json
 import os
 import shutil
 import sys
@@ -44,7 +45,7 @@ def main(etcd):
             client.compact(10)
             for _ in range(6):
                 client.put(b"large", bytes(1000000))
-            client.put(b"last", b"the last value")
+            revision = client.put(b"last", b"the last value").header.revision
         wait_for(lambda: is_in_store(member, b"the last value"), "the store has all writes")
         assert "the member runs" in salvage(status=1)
         member.stop()
@@ -53,6 +54,14 @@ def main(etcd):
         whole = salvaged("no later entry")
         assert salvaged("no later entry", older, "--replay-wal") == whole
         assert "exists" in salvage(older, status=1) and snapshot.read_bytes() == whole
+
+        # The playbooks and the chart read these figures.
+        place = "-w", "json", "--data-dir", member.dir, "--wal-dir", member.wal
+        report = json.loads(run(etcd, "doctor", "--preflight", *place[:2], *member.args()[1:], status=None).stdout)
+        end, = (finding for finding in report["findings"] if finding["rule"] == "log-end")
+        assert "term {term}, entry {index}, in cluster {cluster_id}".format(**end["values"]) in end["text"], end
+        saved = json.loads(run(hosts.etcdutl, "snapshot", "salvage", Path(hosts.dir, "again.db"), *place).stdout)
+        assert saved == {"revision": revision, "index": end["values"]["index"]}, saved
 
         log, = Path(member.wal).glob("*.wal")
         rot.flip(log, log.read_bytes().index(b"value 3"))

@@ -1,6 +1,7 @@
 """What the modules share. Code for the hosts runs on Python 3.6, which CentOS 7 and RHEL 8 have."""
 import fcntl
 import hashlib
+import json
 import os
 import re
 import signal
@@ -24,9 +25,19 @@ REPLACED_BY = "replaced-by"  # a file in old-LABEL, which names the backup of th
 START_PATIENCE_S = 15
 Result = Dict[str, Any]
 
+# As in packaging/ownership.sh.
+UNIT_MARK = r"^X-Coracle=yes$"
+OLD_BACKUP_WORDS = r"etcd-backup\(8\)|^Description=(A .* of etcd's .* each night|Metrics of etcd's backups)$"
+
 
 class Failure(Exception):
     """Its text is for the operator."""
+
+
+def finding_text(finding: Result) -> str:
+    text = ". ".join(filter(None, (finding["text"], finding["remedy"])))
+    problem = f" [{finding['problem']}]" if "problem" in finding else ""
+    return f"{finding['level']:4}  {finding['subject']}  {text}{problem}"
 
 
 class Host:
@@ -71,9 +82,8 @@ class Host:
         return self.run("systemctl", "show", "--property", name, unit).strip().partition("=")[2]
 
     def is_our_backup_unit(self, unit: str) -> bool:
-        """By the words of packaging/ownership.sh, because the operator's own jobs may have the same names."""
-        words = r"(?m)etcd-backup\(8\)|^Description=(A .* of etcd's .* each night|Metrics of etcd's backups)$"
-        return bool(re.search(words, self.attempt("systemctl", "cat", unit)[1]))
+        """The operator's own jobs may have the same names."""
+        return bool(re.search(f"{UNIT_MARK}|{OLD_BACKUP_WORDS}", self.attempt("systemctl", "cat", unit)[1], re.M))
 
     def is_active(self, unit: str) -> bool:
         return self.succeeds("systemctl", "is-active", unit)
@@ -113,15 +123,18 @@ class Host:
     def yum(self, *words: object) -> None:
         self.change("dnf" if self.has("dnf") else "yum", "-y", *words)
 
-    def preflight(self, program: Path, *flags: object) -> str:
-        """Returns the findings, and fails if the program would not start. Releases before 0.3.0 cannot tell."""
+    def preflight(self, program: Path, *flags: object) -> List[str]:
+        """Returns the findings' rules, and fails if the program would not start. Releases before 0.3.0 cannot tell."""
         if "--preflight" not in "".join(self.attempt(program, "doctor", "--help")[1:]):
-            return ""
-        findings = self.run(program, "doctor", "--preflight", *flags)
-        for line in findings.splitlines():
-            if line.startswith("warn") or "is not compared" in line:
-                self.module.warn(line)
-        return findings
+            return []
+        status, output, errors = self.attempt(program, "doctor", "--preflight", "-w", "json", *flags)
+        findings = json.loads(output)["findings"] if output.startswith("{") else []
+        if status:
+            raise Failure("\n".join([f"{program} fails its preflight:", *map(finding_text, findings), errors]))
+        for finding in findings:
+            if finding["level"] == "warn" or (finding["level"], finding["rule"]) == ("unknown", "diverged"):
+                self.module.warn(finding_text(finding))
+        return [finding["rule"] for finding in findings]
 
     def check_settings(self, settings: str) -> None:
         """Fails if the member would not start with this text as its etcd.conf."""

@@ -29,9 +29,13 @@ from ..module_utils.host import (BACKUP_SETTINGS, SETTINGS, TEXTFILES, TLS, Fail
 
 ARCHIVER_START_S = 30
 NEW_TIMELINE_S = 60  # for so long, etcd-backup allows that the earlier cluster may still write its timeline
+# A failed drill names its problem. Releases up to 0.6.1 have only the words.
+LACKS_SPACE = r".*\[backup-space]|not enough (disk space|inodes).*|no space left on device"
+AWAITS_TIMELINE = r"\[archive-timeline]|a restore takes|--timeline"
 UNITS = Path("/etc/systemd/system")
 # A host need not have a node exporter, and RHEL ships none. So systemd serves the two files.
 METRICS_SOCKET = """[Unit]
+X-Coracle=yes
 Description=Metrics of etcd's backups
 [Socket]
 ListenStream={address}
@@ -43,6 +47,7 @@ TriggerLimitBurst=0
 WantedBy=sockets.target
 """
 METRICS_SERVICE = r"""[Unit]
+X-Coracle=yes
 Description=Metrics of etcd's backups
 CollectMode=inactive-or-failed
 [Service]
@@ -139,11 +144,11 @@ def drill(host: Host, program: Path) -> str:
                     return output.strip()
                 host.module.warn(errors.strip())
                 return "The archive restores the present, but not all of its past: run etcd-backup verify."
-            lack = re.search("not enough (disk space|inodes).*|no space left on device", errors)
+            lack = re.search(LACKS_SPACE, errors)
             if lack and host.is_active("etcd-archive.service"):
                 host.module.warn(f"Set BACKUP_TEMP_DIR for restore drills: {lack.group()}")
                 return "The archiver runs, but the archive is untested, because a drill lacks disk space."
-            awaits_timeline = "a restore takes" in errors or "--timeline" in errors
+            awaits_timeline = re.search(AWAITS_TIMELINE, errors)
             patience_s = timeout_s + NEW_TIMELINE_S if awaits_timeline else min(timeout_s, ARCHIVER_START_S)
             if time.monotonic() - began > patience_s:
                 raise Failure(f"the continuous backup does not work:\n{errors}{host.journal('etcd-archive.service')}")

@@ -83,7 +83,7 @@ def check(host: Host, package: Path) -> Result:
         flags = [] if keeps_unit else ["--unit", next(folder.glob("**/system/etcd.service"))]
         program = folder / "usr/bin/etcd"
         result: Result = {"due": True, "version": version_of(host, package)}
-        if "has v2 keys" in host.preflight(program, *flags):
+        if "v2-backup" in host.preflight(program, *flags):
             result["v2"] = {name: host.run(program, "doctor", "--show", name + "-dir").rstrip("\n")
                             for name in ("data", "wal")}
         newer = PROGRAM if is_downgrade(host, package) else program

@@ -26,7 +26,7 @@ from typing import Iterator
 from ..module_utils import firewall, network, service, users
 from ..module_utils.etcdctl import Etcdctl, line_of, our_programs
 from ..module_utils.files import read
-from ..module_utils.host import (BACKUP_SETTINGS, PROGRAM, REPLACED_BY, SETTINGS, TLS, Failure, Host, Result,
+from ..module_utils.host import (BACKUP_SETTINGS, PROGRAM, REPLACED_BY, SETTINGS, TLS, UNIT_MARK, Failure, Host, Result,
                                  assignments, backup_keys, differing_names, fingerprint, has_data, written_setting)
 
 REPORTED_SETTINGS = ("name", "initial-advertise-peer-urls", "initial-cluster", "learner-role", "wal-dir",
@@ -134,7 +134,8 @@ def compare(host: Host, data_dir: Path) -> Result:
 def inspect(host: Host, data_dir: Path) -> Result:
     unit = host.attempt("systemctl", "cat", "etcd.service")[1]
     process = host.process()
-    is_our_unit = ("(Coracle)" in unit and re.findall(r"^ExecStart=(.*)", unit, re.M)[-1:] == [str(PROGRAM)] and
+    is_marked = re.search(UNIT_MARK, unit, re.M) or "(Coracle)" in unit  # also an edited copy of an older unit
+    is_our_unit = (is_marked and re.findall(r"^ExecStart=(.*)", unit, re.M)[-1:] == [str(PROGRAM)] and
                    str(SETTINGS) in host.unit_property("etcd.service", "EnvironmentFiles"))
     return {
         "token": written_setting("ANSIBLE_CLUSTER"),

@@ -59,13 +59,23 @@ def save(host: Host, programs: Path, source: Path, last_index: int) -> str:
         host.run("rm", "-f", copy / "member/forced")  # it guards against a forgotten flag
         apply_log(host, programs, copy)
         host.run("rm", "-f", DOWNLOAD)
-        said = host.run(programs / "etcdutl", "snapshot", "salvage", DOWNLOAD, "--data-dir", copy)
+        said = host.run(programs / "etcdutl", "snapshot", "salvage", DOWNLOAD, "--data-dir", copy, "-w", "json")
     finally:
         shutil.rmtree(copy)
-    if int(re.findall(r"\(entry (\d+)\)", said)[0]) < last_index:
+    in_words = re.search(r"\(entry (\d+)\)", said)  # releases up to 0.6.1 ignore -w
+    if (int(in_words.group(1)) if in_words else json.loads(said)["index"]) < last_index:
         raise Failure(f"the snapshot ends before entry {last_index}. Is the disk full? {said}")
     os.chown(DOWNLOAD, host.params["snapshot_for"], -1)
     return str(DOWNLOAD)
+
+
+def log_end_of(report: Result) -> Result:
+    for finding in report.get("findings", []):
+        if finding["rule"] == "log-end":
+            # Releases up to 0.6.1 have no values.
+            in_words = re.findall(r"(?:term|entry|in cluster) (\w+)", finding["text"])
+            return finding.get("values") or dict(zip(("term", "index", "cluster_id"), in_words))
+    return {}
 
 
 def main(host: Host) -> Result:
@@ -78,12 +88,11 @@ def main(host: Host) -> Result:
         doctor = [*ISOLATED, *doctor, f"--data-dir={source}"]
     else:
         host.change("systemctl", "stop", "etcd.service")
-    findings = json.loads(host.attempt(*doctor)[1] or "{}")
-    text = "".join(finding["text"] for finding in findings.get("findings", []) if finding["rule"] == "log-end")
-    log_end = [int(number) for number in re.findall(r"(?:term|entry) (\d+)", text)]
+    end = log_end_of(json.loads(host.attempt(*doctor)[1] or "{}"))
+    log_end = [int(end["term"]), int(end["index"])] if end else []
     if host.params["snapshot_for"] is None:
         identity = host.attempt(programs / "etcdutl", "identity", "--data-dir", source)[1]
-        return {"log_end": log_end, "cluster_id": text.partition("in cluster ")[2],
+        return {"log_end": log_end, "cluster_id": end.get("cluster_id", ""),
                 "history_id": "".join(re.findall(r"history=(?!0 )(\w+)", identity))}
     return {"output": save(host, programs, source, log_end[1] if log_end else 0)}
 

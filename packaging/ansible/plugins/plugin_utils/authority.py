@@ -29,12 +29,18 @@ def client_names(cluster: Cluster) -> list[str]:
     return ["root", *(name for name, rights in cluster.options.mapping("users").items() if rights != "absent")]
 
 
+def contents_of(folder: Path) -> dict[Path, bytes]:
+    """The certificates and revocation lists."""
+    return {path: path.read_bytes() for path in folder.glob("*.cr[tl]")}
+
+
 def create(cluster: Cluster, folder: Path) -> None:
     members = cluster.record.addresses
     clients = client_names(cluster) + [name + "-backup" for name in members]
-    said = cluster.run("etcdutl", "cert", "create", folder, *(f"{name}={address}" for name, address in members.items()),
-                       "--clients", ",".join(clients)).stdout
-    cluster.changed |= any(line.startswith("Wrote ") for line in said.splitlines())
+    before = contents_of(folder)
+    cluster.run("etcdutl", "cert", "create", folder, *(f"{name}={address}" for name, address in members.items()),
+                "--clients", ",".join(clients))
+    cluster.changed |= contents_of(folder) != before
 
 
 def issue(cluster: Cluster) -> None:
