@@ -15,6 +15,7 @@ dest=${1:-dist}
 build=${2:-}
 . scripts/packages/common.sh
 [ -n "$build" ] || if [ -n "$static" ]; then build_static; else build_release; fi
+[ -x "$build/src/cmd/etcd" ] || fail "$build holds no programs; without arguments, this script builds them"
 tree=$work/tree
 scripts/packages/stage.sh "$build" "$tree" /lib/systemd/system
 rm "$tree/usr/libexec/etcd-setup" "$tree/usr/share/coracle/etcd-219.service" # postinst does that job

@@ -1,5 +1,5 @@
 /* Known answers of the store: revisions, versions, tombstones, compaction, hashes, buckets, pins.
- */
+ * One file, because the cases share one rig and its checks of a key's value. */
 #include "store_fixture.h"
 
 static struct mvcc_kv read_kv(struct rig *rig, const char *key, int64_t revision, bool *ret_found)
