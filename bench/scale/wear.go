@@ -83,6 +83,7 @@ func tail() {
 	defer c.end()
 	c.setDisks(chosenSpeed(gp3))
 	leader, _ := c.roles()
+	noise() // takes a fifth of a second, in which no write must be timed
 	var t tally
 	ctx := within(option("seconds", 60))
 	go compactEvery(ctx, leader.Client, 15)
