@@ -87,8 +87,10 @@ class Story:
         assert undo_in(self.release.sh(f"{UPGRADE} {WRONG}").stdout)
 
     def unrecorded(self):
-        """The Pods finish it, but Helm writes no marker."""
-        self.interrupt(WRONG, lambda: wait(self.release.pods, "the Pods"))
+        """The Pods finish it, but Helm writes no marker. If Helm is interrupted just as it starts a hook, its release
+        stays pending, and allows only a rollback."""
+        self.interrupt(WRONG, lambda: wait(lambda: self.release.pods() and "etcd-setup" in self.release.sh(
+            "kubectl get jobs").stdout, "the Pods and the hook"))
 
     def half_moved(self):
         """Only the last Pod still has its data in place."""
