@@ -380,8 +380,6 @@ static void take_replies(struct front *self, struct replica_replies *replies)
             run_begin = i;
         }
         deliver(request, reply);
-        if (run_conn && client_conn_has_burst(&run_conn->base))
-            client_conn_write_early(&run_conn->base);
     }
     front_guard_leave(self);
     mailbox_post(&self->config.core->replies_back, &replies->node);
