@@ -355,7 +355,7 @@ struct rpc_limits rpc_limits_default(void)
         .continuations_max = 8,
         .settings_entries_max = 32,
         .queued_frames_max = 2000,
-        .slice_bytes = 256 << 10,
+        .slice_bytes = 252 << 10, /* four batches of TLS, without a rest for a fifth write */
         .call_unsent_bytes_max = 256 << 10,
         .crowded_bytes = SIZE_MAX,
         .conn_unsent_bytes_max = 64 << 20,
