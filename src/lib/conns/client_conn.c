@@ -89,6 +89,12 @@ bool client_conn_has_burst(const struct client_conn *self)
     return rpc_conn_copied_bytes(self->rpc) >= BURST_BYTES;
 }
 
+bool client_conn_has_slice(const struct client_conn *self)
+{
+    return self->writable &&
+           rpc_conn_copied_bytes(self->rpc) >= self->set->config.limits.slice_bytes;
+}
+
 void client_conn_write_early(struct client_conn *self)
 {
     client_conn_has_output(self);

@@ -168,7 +168,7 @@ static bool range_again(struct request *request)
 static void range_read(struct request *request)
 {
     request->range_ns = clock_mono_ns();
-    if (range_job(request))
+    if (!front_postpone(request, range_again) && range_job(request))
         front_add_job(request, range_again);
 }
 

@@ -68,6 +68,16 @@ void front_add_job(struct request *request, bool (*job)(struct request *))
     list_push(&request->front->jobs, &request->node);
 }
 
+bool front_postpone(struct request *request, bool (*job)(struct request *))
+{
+    if (!request->conn || !client_conn_has_slice(&request->conn->base))
+        return false;
+    request->job = job;
+    list_remove(&request->node);
+    list_push(&request->front->postponed, &request->node);
+    return true;
+}
+
 static void request_fetched(struct fetcher *fetcher)
 {
     struct request *request = LIST_ENTRY(fetcher, struct request, fetcher);

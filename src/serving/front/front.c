@@ -41,11 +41,11 @@ static void resume_sorts(void *ctx)
 
 /* Jobs take turns, in a slice of their own, so that neither busy clients nor one long job can
  * starve the others. */
-static void run_jobs(struct front *self)
+static void run_jobs(struct front *self, struct list *queue)
 {
     struct list round;
     list_init(&round);
-    put_first(&round, &self->jobs);
+    put_first(&round, queue);
     uint64_t now_ns = self->stage_begin_ns = clock_mono_ns();
     while (!list_empty(&round) && now_ns - self->stage_begin_ns <= FRONT_SLICE_NS) {
         uint64_t job_begin_ns = now_ns;
@@ -69,13 +69,19 @@ static void run_jobs(struct front *self)
              * window updates that the job waits for would never arrive. */
             request_set_credit(request, CREDIT_UNREAD);
         }
+        if (queue == &self->postponed && request->conn &&
+            client_conn_has_burst(&request->conn->base)) {
+            client_conn_write_early(&request->conn->base); /* may free the request */
+            now_ns = clock_mono_ns();
+        }
     }
-    put_first(&self->jobs, &round);
+    put_first(queue, &round);
 }
 
 static bool has_work(struct front *self)
 {
-    return !list_empty(&self->jobs) || admission_may_admit_waiting(self);
+    return !list_empty(&self->jobs) || !list_empty(&self->postponed) ||
+           admission_may_admit_waiting(self);
 }
 
 static bool run_input(void *ctx)
@@ -96,7 +102,9 @@ static bool run_waiting(void *ctx)
         store_switch_look_for_leader(self);
     calls_admit_waiting(self);
     dispatch_look_for_leader(self);
-    run_jobs(self);
+    run_jobs(self, &self->jobs);
+    if (!list_empty(&self->postponed))
+        run_jobs(self, &self->postponed);
     front_guard_leave(self);
     return false;
 }
@@ -235,6 +243,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     list_init(&self->admission.waiting);
     list_init(&self->admission.line_node);
     list_init(&self->jobs);
+    list_init(&self->postponed);
     list_init(&self->sort_waiters);
     list_init(&self->awaiting_leader);
     list_init(&self->store_sources);
