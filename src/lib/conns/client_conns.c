@@ -36,7 +36,7 @@ void client_conns_init(struct client_conns *self, const struct client_conns_conf
     /* What a full socket refuses has been produced in vain, so offer little more than it takes. */
     size_t *slice_bytes = &self->config.limits.slice_bytes;
     *slice_bytes = MIN(*slice_bytes, config->bounds->socket_unsent_bytes + IO_SEGMENT_BYTES_MAX);
-    self->writes_max = (unsigned)(config->limits.slice_bytes / *slice_bytes);
+    self->writes_max = (unsigned)((config->limits.slice_bytes + *slice_bytes / 4) / *slice_bytes);
     self->pool = rpc_pool_new(&self->config.limits, io_loop_now_ms(config->loop));
     io_timer_init(&self->timer, run_deadlines, self);
     list_init(&self->all);

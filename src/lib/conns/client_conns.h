@@ -45,7 +45,7 @@ struct client_conns {
     struct list output;
     struct list sockets_ready;
     _Atomic uint64_t read_count; /* reads of bytes or of a connection's end; for any thread */
-    unsigned writes_max; /* to one connection in a pass: together a slice of the owner's limits */
+    unsigned writes_max; /* to one connection in a pass: about a slice of the owner's limits */
     bool shutting_down;
     size_t arriving_reported_bytes, bodies_reported_bytes,
         unread_reported_bytes; /* to config.bounds */
