@@ -103,6 +103,19 @@ def only_known_libraries_get_packed_frames(_, ours):
         assert (len(frame) > 5 + int.from_bytes(frame[1:5])) == packs, agent
 
 
+def agents_share_a_proxy(_, ours):
+    """Their watchers of one key share the proxy's stream to the member."""
+    requests = [field(1, field(1, b"shared"))] * 50
+    with Proxy(ours.cluster) as proxy:
+        go, erlang = (framing.grpc(proxy, "/etcdserverpb.Watch/Watch", requests, headers=[("user-agent", agent)])
+                      for agent in ("grpc-go/1.81.0", "grpc-erlang/0.1.0"))
+        next(part for part in go if isinstance(part, bytes))
+        assert shape(erlang, is_grpc_message, 50).count("end") == 50
+        put(ours, "shared", "value")
+        assert shape(erlang, is_grpc_message, 50) == ["end"] * 50
+        assert any(b"value" in part for part in go)
+
+
 def json_bodies(answer):
     """etcd sends the newline after a long message by itself, and may end with an empty frame."""
     return (part for part in answer if isinstance(part, bytes) and part.strip())
@@ -152,7 +165,7 @@ def main():
         for member in members:
             fill(member)
         return run_cases([only_messages_count_as_traffic, grpc_frames, json_frames, long_json_answers,
-                          only_known_libraries_get_packed_frames], *members, only=sys.argv[3:])
+                          only_known_libraries_get_packed_frames, agents_share_a_proxy], *members, only=sys.argv[3:])
 
 
 if __name__ == "__main__":
