@@ -168,7 +168,7 @@ static bool range_again(struct request *request)
 static void range_read(struct request *request)
 {
     request->range_ns = clock_mono_ns();
-    if (!front_postpone(request, range_again) && range_job(request))
+    if (range_job(request))
         front_add_job(request, range_again);
 }
 
@@ -177,6 +177,8 @@ static void range_after_barrier(struct request *request, const struct replica_re
     err e = front_may_read_keys(request->front, reply);
     if (e.code)
         request_fail(request, e);
+    else if (front_postpone(request, range_again))
+        request->range_ns = clock_mono_ns();
     else
         range_read(request);
 }

@@ -72,7 +72,7 @@ bool front_postpone(struct request *request, bool (*job)(struct request *))
 {
     if (!request->conn || !client_conn_has_slice(&request->conn->base))
         return false;
-    request->job = job;
+    front_add_job(request, job);
     list_remove(&request->node);
     list_push(&request->front->postponed, &request->node);
     return true;

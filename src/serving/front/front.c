@@ -41,13 +41,13 @@ static void resume_sorts(void *ctx)
 
 /* Jobs take turns, in a slice of their own, so that neither busy clients nor one long job can
  * starve the others. */
-static void run_jobs(struct front *self, struct list *queue)
+static void run_jobs(struct front *self, struct list *queue, uint64_t slice_ns)
 {
     struct list round;
     list_init(&round);
     put_first(&round, queue);
     uint64_t now_ns = self->stage_begin_ns = clock_mono_ns();
-    while (!list_empty(&round) && now_ns - self->stage_begin_ns <= FRONT_SLICE_NS) {
+    while (!list_empty(&round) && now_ns - self->stage_begin_ns <= slice_ns) {
         uint64_t job_begin_ns = now_ns;
         struct request *request = LIST_ENTRY(list_pop(&round), struct request, node);
         if (front_is_fetching_for(request))
@@ -78,6 +78,11 @@ static void run_jobs(struct front *self, struct list *queue)
     put_first(queue, &round);
 }
 
+void front_run_postponed(struct front *self)
+{
+    run_jobs(self, &self->postponed, UINT64_MAX);
+}
+
 static bool has_work(struct front *self)
 {
     return !list_empty(&self->jobs) || !list_empty(&self->postponed) ||
@@ -102,9 +107,9 @@ static bool run_waiting(void *ctx)
         store_switch_look_for_leader(self);
     calls_admit_waiting(self);
     dispatch_look_for_leader(self);
-    run_jobs(self, &self->jobs);
+    run_jobs(self, &self->jobs, FRONT_SLICE_NS);
     if (!list_empty(&self->postponed))
-        run_jobs(self, &self->postponed);
+        run_jobs(self, &self->postponed, FRONT_SLICE_NS / 2);
     front_guard_leave(self);
     return false;
 }

@@ -150,3 +150,7 @@ void calls_admit_waiting(struct front *self);
 /* ── store_switch.c ── */
 /* While to_core holds its batches: ends that once it is time. Inside a guard. */
 void store_switch_look_for_leader(struct front *self);
+
+/* ── front.c ── */
+/* Gives all postponed jobs their first turn now. Inside a guard. */
+void front_run_postponed(struct front *self);

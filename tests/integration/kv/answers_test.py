@@ -403,6 +403,34 @@ def damaged_values(binary):
             assert client.get(key, end=end, count_only=True).count == 0
 
 
+def pipelined_gets(binary):
+    """Far more answers are due at once than one write takes. Some calls are cancelled, and some clients leave."""
+    window, streams = 1 << 30, range(1, 1200, 2)
+    values = [bytes([n]) * size for n, size in enumerate([10000, 20, 30000, 10000, 40000])]
+    cancelled = streams[::7]
+    with Cluster(binary) as cluster:
+        member = cluster.members[0]
+        for n, value in enumerate(values):
+            Client(member).put(b"%d" % n, value)
+        for leaves in [True, False] * 3:
+            with hb.connect(member.client) as s:
+                s.sendall(hb.opening(window=window) + hb.frame(hb.WINDOW_UPDATE, 0, 0, window.to_bytes(4)) +
+                          b"".join(hb.grpc_call(KV + "Range", hb.field(1, b"%d" % (n % len(values))), n)
+                                   for n in streams))
+                frames = hb.Frames(s)
+                bodies = {n: b"" for n in streams if n not in cancelled}
+                frame = frames.until(hb.DATA)
+                s.sendall(b"".join(hb.frame(hb.RST_STREAM, 0, n, bytes(4)) for n in cancelled))
+                while bodies and not leaves:
+                    kind, flags, n, payload = frame
+                    if n in bodies and kind == hb.DATA:
+                        bodies[n] += payload
+                    elif n in bodies and kind == hb.HEADERS and flags & hb.END_STREAM:
+                        assert rpc.RangeResponse.FromString(bodies.pop(n)[5:]).kvs[0].value == values[n % len(values)]
+                    frame = bodies and frames.next()
+        member.stop()
+
+
 def unknown_alarms(binary):
     """Alarms of types that nobody knows are kept, and shown by their number."""
     with Cluster(binary) as cluster:
@@ -424,7 +452,7 @@ def unknown_alarms(binary):
 
 CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, pages, gaps, keys_alone, list_lengths,
          long_list_among_short_ones, unread_sorted_streams, url_as_authority, many_operations, damaged_values,
-         unknown_alarms]
+         pipelined_gets, unknown_alarms]
 
 
 def main():
