@@ -230,8 +230,6 @@ static bool refuse_long(struct rpc_call *self, size_t len)
 
 /* A message with more parts is copied before it is framed. */
 #define LENT_PARTS_MAX 15
-/* A stream's smaller messages are cheaper to copy, and to frame in one go. */
-#define LENT_MESSAGE_BYTES_MIN 4096
 
 static bool may_frame_now(const struct rpc_call *self, unsigned part_count)
 {
@@ -266,12 +264,7 @@ void rpc_call_send(struct rpc_call *self, const struct bytes *parts, unsigned pa
     if (self->over || refuse_long(self, len))
         return;
     start_response(self);
-    /* Framed bytes do not count for rpc_call_writable, so a stalled client must get no more. */
-    if (len >= LENT_MESSAGE_BYTES_MIN && !self->conn->out.is_backed_up &&
-        may_frame_now(self, part_count))
-        frame_now(self, parts, part_count, len);
-    else
-        h2_stream_put_message(&self->stream, parts, part_count, len);
+    h2_stream_put_message(&self->stream, parts, part_count, len);
     conn_touch(self->conn);
 }
 

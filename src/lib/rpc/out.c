@@ -336,7 +336,6 @@ void out_wrote(struct out *self, size_t n)
     self->bytes -= n;
     self->pool->unsent_bytes -= n;
     self->written_bytes += n;
-    self->is_backed_up = self->bytes > 0;
     size_t literal = 0;
     unsigned touched = 0;
     for (size_t left = n; left > 0; touched++) {

@@ -40,9 +40,7 @@ struct out {
     struct out_block *first, *last;
     size_t bytes;
     uint64_t written_bytes; /* since out_init */
-    /* These two last until the queue is empty. */
-    bool is_backed_up; /* a write has left bytes behind */
-    bool has_sources;
+    bool has_sources;       /* or had any, since it was last empty */
     bool broken; /* a data source failed where zeros would be taken for a whole message */
 };
 

@@ -208,8 +208,6 @@ static bool client_deliver(void *owner, const struct watch_delivery *delivery)
         struct bytes parts[] = {bytes_of(bytes, watch_head_put(request, &head, bytes)),
                                 delivery->events};
         request_send(request, parts, 2);
-        if (request->conn && client_conn_has_burst(&request->conn->base))
-            watch->bursting = &request->conn->base;
     }
     watch->told_responses++;
     watch->told_events += delivery->count;

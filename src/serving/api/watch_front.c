@@ -135,8 +135,6 @@ static bool run_hub(struct watch_front *self, const struct mvcc_view *view, uint
     do {
         unsigned budget = RUN_BUDGET;
         more = watch_hub_run(self->hub, view, now_ms, &budget);
-        if (self->bursting)
-            client_conn_write_early(TAKE(self->bursting));
     } while (more && !front_slice_over(self->front, begin_ns));
     if (self->told_responses)
         watch_metrics_told(clock_mono_ns() - begin_ns, self->told_responses, self->told_events);

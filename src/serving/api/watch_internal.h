@@ -49,7 +49,6 @@ struct watch_front {
     uint64_t ran_ms;
     uint64_t stale_since_ms; /* this member has got no entries since then; 0: it gets them */
     uint64_t told_responses, told_events; /* in the run of the hub that goes on */
-    struct client_conn *bursting;         /* is written when the hub returns; else NULL */
     uint64_t auth_stamp;                  /* for which auth_changed has been called */
     struct watch_bell bell;
 };
