@@ -96,17 +96,6 @@ static void share_bounds(struct client_conns *self)
     rpc_pool_set_elsewhere(self->pool, arriving_bytes, bodies_bytes, unread_bytes);
 }
 
-/* One read holds hardly two Pods, and each pass costs a post to the core and a write. So a
- * connection with more input is read again, while that delays the others only a little. */
-static void read_turn(struct client_conn *conn, uint64_t begin_ns)
-{
-    const struct io_socket *socket = &conn->socket;
-    do
-        client_conn_read(conn);
-    while (socket->read_was_full && (socket->want & IO_READY_READ) &&
-           clock_mono_ns() - begin_ns < FRONT_SLICE_NS / 4);
-}
-
 bool client_conns_read(struct client_conns *self, uint64_t begin_ns)
 {
     struct io_socket *socket;
@@ -121,7 +110,7 @@ bool client_conns_read(struct client_conns *self, uint64_t begin_ns)
             client_conn_has_output(conn);
         }
         if (ready & IO_READY_READ)
-            read_turn(conn, begin_ns);
+            client_conn_read(conn);
         if (!socket->want)
             slow_clients_note(conn);
         if (conn->closing || rpc_conn_finished(conn->rpc))

@@ -490,7 +490,6 @@ static err plain_read(struct io_socket *self, void *to, size_t cap, size_t *ret_
     do
         n = recv(self->fd, to, cap, 0);
     while (n < 0 && errno == EINTR);
-    self->read_was_full = n == (ssize_t)cap;
     if (n > 0) {
         if (self->broken)
             mark(self, IO_READY_READ); /* libuv no longer reports on this socket */

@@ -17,7 +17,7 @@
 
 #include <sys/uio.h>
 
-#define IO_READ_BYTES_MAX    16384 /* of one read */
+#define IO_READ_BYTES_MAX    16384 /* a connection a pass */
 #define IO_SEGMENT_BYTES_MAX 65536 /* of TCP, before the kernel cuts it into packets */
 
 enum io_ready {
@@ -56,9 +56,8 @@ struct io_socket {
     err error;
     bool connecting;
     bool handshaking;
-    bool buffered;      /* the transport holds input that the kernel no longer reports */
-    bool read_was_full; /* the kernel filled the last read, so it probably has more */
-    bool broken;        /* the kernel reports an error: reads and writes will say which */
+    bool buffered; /* the transport holds input that the kernel no longer reports */
+    bool broken;   /* the kernel reports an error: reads and writes will say which */
     const struct io_transport *transport;
     void *transport_state;
     void *owner; /* the holder's own */
