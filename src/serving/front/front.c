@@ -9,79 +9,6 @@
 /* How often the loop wakes while calls wait for the member to become ready, or for credit that
  * other fronts hold. */
 #define READY_POLL_MS 50
-#define SORT_POLL_MS  5
-
-/* Moves all nodes of `first` to the front of `list`. */
-static void put_first(struct list *list, struct list *first)
-{
-    if (list_empty(first))
-        return;
-    first->prev->next = list->next;
-    list->next->prev = first->prev;
-    list->next = first->next;
-    first->next->prev = list;
-    list_init(first);
-}
-
-/* The job would otherwise spin, and take the processor from the sort that it waits for. */
-static void await_sort_room(struct front *self, struct request *request)
-{
-    if (list_empty(&self->sort_waiters))
-        io_loop_timer_after(self->config.loop, &self->sort_timer, SORT_POLL_MS);
-    list_remove(&request->node);
-    list_push(&self->sort_waiters, &request->node);
-}
-
-static void resume_sorts(void *ctx)
-{
-    struct front *self = ctx;
-    while (!list_empty(&self->sort_waiters))
-        list_push(&self->jobs, list_pop(&self->sort_waiters));
-}
-
-/* Jobs take turns, in a slice of their own, so that neither busy clients nor one long job can
- * starve the others. */
-static void run_jobs(struct front *self, struct list *queue, uint64_t slice_ns)
-{
-    struct list round;
-    list_init(&round);
-    put_first(&round, queue);
-    uint64_t now_ns = self->stage_begin_ns = clock_mono_ns();
-    while (!list_empty(&round) && now_ns - self->stage_begin_ns <= slice_ns) {
-        uint64_t job_begin_ns = now_ns;
-        struct request *request = LIST_ENTRY(list_pop(&round), struct request, node);
-        if (front_is_fetching_for(request))
-            continue; /* the end of the fetch adds the job again */
-        list_push(&self->jobs, &request->node);
-        request->job_is_new = self->lacked_sort_room = false;
-        if (!request->job(request) && request->job && !request->job_is_new) {
-            request->job = NULL;
-            list_remove(&request->node);
-        } else if (request->job && self->lacked_sort_room) {
-            await_sort_room(self, request);
-        }
-        now_ns = clock_mono_ns();
-        request->tab.counts[TOP_CPU_NS] += now_ns - job_begin_ns;
-        top_settle_soon(request);
-        if (request->credit == CREDIT_TAKEN &&
-            (request->state == REQUEST_ANSWERED || !request_writable(request))) {
-            /* Credit must not wait for a client. Without credit its connection is not read, so the
-             * window updates that the job waits for would never arrive. */
-            request_set_credit(request, CREDIT_UNREAD);
-        }
-        if (queue == &self->postponed && request->conn &&
-            client_conn_has_burst(&request->conn->base)) {
-            client_conn_write_early(&request->conn->base); /* may free the request */
-            now_ns = clock_mono_ns();
-        }
-    }
-    put_first(queue, &round);
-}
-
-void front_run_postponed(struct front *self)
-{
-    run_jobs(self, &self->postponed, UINT64_MAX);
-}
 
 static bool has_work(struct front *self)
 {
@@ -107,9 +34,7 @@ static bool run_waiting(void *ctx)
         store_switch_look_for_leader(self);
     calls_admit_waiting(self);
     dispatch_look_for_leader(self);
-    run_jobs(self, &self->jobs, FRONT_SLICE_NS);
-    if (!list_empty(&self->postponed))
-        run_jobs(self, &self->postponed, FRONT_SLICE_NS / 2);
+    jobs_run(self);
     front_guard_leave(self);
     return false;
 }
@@ -254,7 +179,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     list_init(&self->store_sources);
     buf_init(&self->scratch, 0);
     io_timer_init(&self->ready_timer, poll_ready, self);
-    io_timer_init(&self->sort_timer, resume_sorts, self);
+    io_timer_init(&self->sort_timer, jobs_resume_sorts, self);
     add_stage(self, &self->input_stage, FRONT_STAGE_INPUT, run_input);
     add_stage(self, &self->replies_stage, FRONT_STAGE_REPLIES, to_core_take_replies);
     self->replies_stage.inboxes[0] = &self->to_core.inbox.replies;

@@ -151,6 +151,10 @@ void calls_admit_waiting(struct front *self);
 /* While to_core holds its batches: ends that once it is time. Inside a guard. */
 void store_switch_look_for_leader(struct front *self);
 
-/* ── front.c ── */
+/* ── jobs.c ── */
+/* Runs them for one pass. Inside a guard. */
+void jobs_run(struct front *self);
+/* For front.sort_timer. */
+void jobs_resume_sorts(void *ctx);
 /* Gives all postponed jobs their first turn now. Inside a guard. */
-void front_run_postponed(struct front *self);
+void jobs_run_postponed(struct front *self);

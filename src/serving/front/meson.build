@@ -19,6 +19,7 @@ front_src = files(
   'gateway.c',
   'gateway_upgrade.c',
   'identity.c',
+  'jobs.c',
   'pages.c',
   'refusal.c',
   'request.c',
