@@ -125,11 +125,12 @@ static err spare_zero(struct wal_log *self, int file)
         return e;
     if (BUG(log_spare_not_zeroed))
         return io_sync(fs, file);
-    /* Filesystems refuse this in several ways. If the disk is at fault, the writes fail too. */
-    bool needs_writes = !err_ok(io_allocate(fs, file, IO_ALLOCATE_ZERO, 0, self->room_bytes));
-    self->spare_zeroed_to = needs_writes ? self->room_bytes : 0;
-    if (needs_writes)
-        TRY(log_files_zero(fs, file, 0, self->room_bytes));
+    self->spare_zeroed_to = 0;
+    e = io_bulk_mark_zeros(fs, file, self->room_bytes);
+    if (!err_is(e, ERR_UNSUPPORTED))
+        return e;
+    self->spare_zeroed_to = self->room_bytes;
+    TRY(log_files_zero(fs, file, 0, self->room_bytes));
     return io_sync(fs, file);
 }
 

@@ -2,6 +2,8 @@
 
 #include "base/bug.h"
 
+#include <sys/param.h>
+
 #define DOUBLINGS_MAX 6
 
 /* An error here concerns earlier writes, and the kernel reports it only once, so the final sync
@@ -44,13 +46,23 @@ err io_bulk_write(const struct io_fs *fs, struct io_bulk *self, struct bytes wha
     return OK;
 }
 
-static void adapt(struct io_bulk_freeing *self, uint64_t took_ns)
+static uint64_t now_ns(const struct io_fs *fs)
 {
-    if (self->doublings == 0 || took_ns < self->fastest_ns)
+    return fs->clock_ns ? fs->clock_ns() : 0;
+}
+
+/* A file's last piece may be short, so it can only show that pieces are too large. */
+static void adapt(const struct io_fs *fs, struct io_bulk_freeing *self, uint64_t from_ns,
+                  bool is_last)
+{
+    if (!fs->clock_ns)
+        return;
+    uint64_t took_ns = now_ns(fs) - from_ns;
+    if (!is_last && (self->doublings == 0 || took_ns < self->fastest_ns))
         self->fastest_ns = took_ns;
     if (self->doublings > 0 && took_ns > self->fastest_ns + self->fastest_ns / 2)
         self->doublings--;
-    else if (self->doublings < DOUBLINGS_MAX)
+    else if (!is_last && self->doublings < DOUBLINGS_MAX)
         self->doublings++;
 }
 
@@ -63,11 +75,10 @@ bool io_bulk_give_back_some(const struct io_fs *fs, struct io_bulk_freeing *self
         return false;
     uint64_t piece = IO_BULK_ROOM_BYTES << self->doublings;
     uint64_t left = stat.size_bytes > piece ? stat.size_bytes - piece : 0;
-    uint64_t from_ns = fs->clock_ns ? fs->clock_ns() : 0;
+    uint64_t from_ns = now_ns(fs);
     if (io_truncate(fs, file, left).code || io_sync(fs, file).code)
         return false;
-    if (fs->clock_ns && left)
-        adapt(self, fs->clock_ns() - from_ns);
+    adapt(fs, self, from_ns, left == 0);
     return true;
 }
 
@@ -77,4 +88,20 @@ void io_bulk_give_back(const struct io_fs *fs, int file)
     while (io_bulk_give_back_some(fs, &freeing, file))
         ;
     io_close(fs, file);
+}
+
+err io_bulk_mark_zeros(const struct io_fs *fs, int file, uint64_t bytes)
+{
+    struct io_bulk_freeing freeing = {0};
+    for (uint64_t at = 0; at < bytes;) {
+        uint64_t piece = MIN(IO_BULK_ROOM_BYTES << freeing.doublings, bytes - at);
+        uint64_t from_ns = now_ns(fs);
+        /* Filesystems refuse this in several ways. */
+        if (!err_ok(io_allocate(fs, file, IO_ALLOCATE_ZERO, at, piece)))
+            return ERR_UNSUPPORTED;
+        TRY(io_sync(fs, file));
+        at += piece;
+        adapt(fs, &freeing, from_ns, at == bytes);
+    }
+    return OK;
 }

@@ -55,3 +55,8 @@ struct io_bulk_freeing {
 bool io_bulk_give_back_some(const struct io_fs *fs, struct io_bulk_freeing *self, int file);
 /* All of it, and closes the file. */
 void io_bulk_give_back(const struct io_fs *fs, int file);
+
+/* Has the filesystem mark a file's first bytes as zeros, durably. It may free or discard their
+ * blocks for that, so this goes in the same pieces.
+ * Fails: as io_sync; ERR_UNSUPPORTED: the caller must write the zeros. */
+MUST err io_bulk_mark_zeros(const struct io_fs *fs, int file, uint64_t bytes);

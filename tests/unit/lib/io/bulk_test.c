@@ -45,16 +45,21 @@ static err range(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t 
     return io_fs_real.range(ctx, file, flags, offset, len);
 }
 
+static void cut_count(uint64_t bytes)
+{
+    assert_int_equal(unsynced_cuts, 0); /* a cut is on the disk before the next one */
+    cuts++;
+    now_ns += sync_ns + bytes / ROOM * mib_ns;
+    unsynced_cuts++;
+    if (bytes > largest_cut)
+        largest_cut = bytes;
+}
+
 static err truncate_counted(void *ctx, int file, uint64_t size_bytes)
 {
     struct io_stat stat;
     assert_ok(io_fs_real.stat(ctx, file, &stat));
-    assert_int_equal(unsynced_cuts, 0); /* a cut is on the disk before the next one */
-    cuts++;
-    now_ns += sync_ns + (stat.size_bytes - size_bytes) / ROOM * mib_ns;
-    unsynced_cuts++;
-    if (stat.size_bytes - size_bytes > largest_cut)
-        largest_cut = stat.size_bytes - size_bytes;
+    cut_count(stat.size_bytes - size_bytes);
     return io_fs_real.truncate(ctx, file, size_bytes);
 }
 
@@ -226,6 +231,49 @@ static void slow_discards_stay_small(void **state)
     assert_in_range(largest_cut, ROOM, 2 * ROOM);
 }
 
+static void pieces_that_have_outgrown_the_files_shrink_again(void **state)
+{
+    struct io_bulk_freeing freeing = {0};
+    fs.clock_ns = clock_of_disk;
+    sync_ns = 200000;
+    for (unsigned i = 0; i < 10; i++) {
+        int file = file_make("a");
+        mib_ns = i < 5 ? 0 : 300000;
+        largest_cut = 0;
+        assert_ok(io_truncate(&io_fs_real, file, 4 * ROOM));
+        assert_ok(io_unlink(&fs, dir, "a"));
+        while (io_bulk_give_back_some(&fs, &freeing, file))
+            ;
+        io_close(&fs, file);
+    }
+    assert_in_range(largest_cut, ROOM, 2 * ROOM);
+}
+
+static uint64_t marked_to;
+
+static err mark_counted(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len)
+{
+    assert_int_equal(flags, IO_ALLOCATE_ZERO);
+    assert_int_equal(offset, marked_to);
+    marked_to += len;
+    cut_count(len);
+    return OK;
+}
+
+static void zeros_are_marked_in_pieces(void **state)
+{
+    int file = file_make("a");
+    fs.clock_ns = clock_of_disk;
+    fs.allocate = mark_counted;
+    sync_ns = 200000;
+    mib_ns = 300000;
+    assert_ok(io_bulk_mark_zeros(&fs, file, 16000000));
+    assert_int_equal(marked_to, 16000000);
+    assert_in_range(largest_cut, ROOM, 2 * ROOM);
+    assert_int_equal(unsynced_cuts, 0);
+    io_close(&fs, file);
+}
+
 static void a_file_with_another_name_stays_whole(void **state)
 {
     int file = file_make("a");
@@ -252,6 +300,8 @@ int main(void)
         T(a_file_that_a_tool_reads_stays_whole),
         T(slow_syncs_are_few),
         T(slow_discards_stay_small),
+        T(pieces_that_have_outgrown_the_files_shrink_again),
+        T(zeros_are_marked_in_pieces),
         T(a_file_with_another_name_stays_whole),
 #undef T
     };
