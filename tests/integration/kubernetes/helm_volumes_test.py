@@ -32,7 +32,7 @@ from worlds import AT_ONCE, World, call, machine, nothing, options
 
 HARD = ["xcc:012:", "xcc:12,0:markers", "xcc:0,12:", "occ:012:markers", "occ:0,12:", "fcc:0,12:", "fcc:12,0:", "cXc:1,02:",
         "cxxcc:01234:markers", "coocc:034,12:", "oxxee:01234:", "cec:02,1:markers", "c:0:markers", "X:0:", "e:0:",
-        "partition", "missed_restore", "overtaken", "newest_comes_last", "closed_port", "unreadable"]
+        "partition", "missed_restore", "overtaken", "newest_comes_last", "closed_port", "unreadable", "marked_by_0_6"]
 CALM_S = 10  # a cluster that must not form gets this long to do so
 
 
@@ -189,6 +189,15 @@ def newest_comes_last():
         return "serves"
 
 
+def marked_by_0_6():
+    """That chart has marked a current volume while another cluster served."""
+    with world_of("ccc", True) as world:
+        (world.folder / "volumes/etcd-2/data/stray").touch()
+        world.upgrade("replicas=3")
+        assert world.files("etcd-2/data/original")
+        return "serves"
+
+
 def closed_port():
     """Without port 2381, the cluster grows onto a claim that it has left, and keeps another cluster's out."""
     with world_of("ccc", True) as world:
@@ -229,7 +238,7 @@ def draw(dice):
 
 
 def attempt(start):
-    story = {"partition": partition, "missed_restore": missed_restore, "overtaken": overtaken,
+    story = {"partition": partition, "missed_restore": missed_restore, "overtaken": overtaken, "marked_by_0_6": marked_by_0_6,
              "newest_comes_last": newest_comes_last, "closed_port": closed_port, "unreadable": unreadable}.get(start)
     try:
         print("ok", start, story() if story else explore(*start.split(":")), flush=True)

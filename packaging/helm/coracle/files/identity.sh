@@ -73,13 +73,14 @@ compare_identities() {
 is_outnumbered() { [ "$theirs" -gt 0 ] && [ "$theirs" -ge "$ours" ]; }
 
 # A cluster that lacks our entries reaches our index in the end, and then nothing tells it from ours.
-# So that mark stays, and it is an empty file. Other marks end when our own cluster serves.
-is_stray_for_good() { [ -e data/stray ] && [ ! -s data/stray ]; }
+# So that mark stays, and it has a size. An empty mark, as chart 0.6 makes too, ends when our own cluster serves.
+# Neither needs a block of a full disk.
+is_stray_for_good() { [ -s data/stray ]; }
 mark_stray() {
     if [ "${behind:-0}" != 0 ] && ! is_stray_for_good; then
-        true >data/stray && sync data/stray data
+        truncate -s 1 data/stray && sync data/stray data
     elif [ ! -e data/stray ]; then
-        echo "until its own cluster serves" >data/stray && sync data/stray data
+        touch data/stray && sync data/stray data
     fi
 }
 
