@@ -58,7 +58,16 @@ def an_upgrade_renders_as_an_install(chart):
     assert template(chart, EVERY_POD).stdout == template(chart, EVERY_POD, "--is-upgrade").stdout
 
 
+def a_finished_restore_withdraws_no_password(_):
+    """Its values may stay, and the Jobs run again with each change."""
+    script = '. "$0"; has_no_password() { false; }; scramble_password() { echo "$1"; }; withdraw_restored_password app yes'
+    for variables, withdrawn in ({}, "app\n"), ({"RESTORE_IS_DONE": "true", "HOOKS_ARE_IGNORED": "true"}, ""):
+        done = run("sh", "-c", script, foreign.ROOT / "packaging/helm/coracle/files/users.sh", environment=variables)
+        assert done.stdout == withdrawn, variables
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as work:
         run_cases([refuses_mistakes, a_name_stays_text, a_digest_pins_every_image, asks_a_users_issuer_for_no_new_name,
-                   an_upgrade_renders_as_an_install], run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())
+                   an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password],
+                  run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())

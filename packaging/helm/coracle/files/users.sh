@@ -53,7 +53,7 @@ withdraw_password() {
 
 # Under `helm template`, the restoring Pod has not known these users (WITHDRAWN).
 withdraw_restored_password() { # a user, and a word if any values have given it a password
-    [ -n "$2" ] && { [ -z "${RESTORE_IS_DONE:-}" ] || [ -n "${HOOKS_ARE_IGNORED:-}" ]; } || return 0
+    [ -n "$2" ] && [ -z "${RESTORE_IS_DONE:-}" ] || return 0
     has_no_password "$1" || scramble_password "$1"
 }
 

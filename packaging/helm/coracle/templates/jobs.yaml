@@ -166,7 +166,6 @@ remove_surplus_members
         {{- range include "coracle.revivableUsers" . | fromYaml }}
         - {name: HAD_PASSWORD_{{ . }}, valueFrom: {configMapKeyRef: {name: {{ $name }}-password-{{ . }}, key: USER, optional: true}}}
         {{- end }}
-        - {name: HOOKS_ARE_IGNORED, valueFrom: {configMapKeyRef: {name: {{ $name }}-no-hooks, key: IGNORED, optional: true}}}
         - {name: LAST_REVISION, valueFrom: {configMapKeyRef: {name: {{ $name }}-bootstrapped, key: REVISION, optional: true}}}
       resources:
         requests: {cpu: 10m, memory: 32Mi}
