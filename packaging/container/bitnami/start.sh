@@ -14,11 +14,14 @@ ctl() { env -i $bin/etcdctl --endpoints "unix://$private/socket" "$@" 2>&1; }
 type_password() { ctl "$@" <<<"$password"$'\n'"$password"; }
 
 # A test such as -d also fails below a folder that this user cannot search, and a member would then start empty.
+# One that has its data elsewhere may always have run beside that folder.
 exists() {
     local answer
     answer=$(LC_ALL=C stat -- "$1" 2>&1) && return
-    [[ $answer = *": No such file or directory" || $answer = *": Not a directory" ]] ||
-        refuse "user $UID cannot look into ${1%/*}: ${answer##*: }; give it to that user (chown -R), or do not mount it"
+    [[ $answer = *": No such file or directory" || $answer = *": Not a directory" ]] && return 1
+    answer="user $UID cannot look into ${1%/*}: ${answer##*: }; give it to that user (chown -R), or do not mount it"
+    [[ -d $data/member || -d ${ETCD_DATA_DIR:-$data}/member ]] || refuse "$answer"
+    say "ignoring a folder: $answer"
     return 1
 }
 

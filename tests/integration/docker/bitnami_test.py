@@ -91,6 +91,19 @@ def a_closed_folder_is_not_empty():
             assert "cannot look into " + closed in box.run([*START, "--version"], OPEN | variables, status=1).stderr
 
 
+def a_member_with_data_runs_beside_a_closed_folder():
+    for closed, named, used in (("/unused", "/unused", DATA), ("/opt/bitnami/etcd/data", "", DATA),
+                                ("/opt/bitnami/etcd/conf", "", DATA), (DATA, "/own", "/own")):
+        with Container() as box:
+            run("install", "-d", "-m775", box.path(used))
+            with box.serving(START, OPEN | {"ETCD_DATA_DIR": used}):
+                ctl("put", "key", "value")
+            run("install", "-d", "-m700", box.path(closed))
+            with box.serving(START, OPEN | {"ETCD_DATA_DIR": named}):
+                assert ctl("get", "key") == "key\nvalue\n"
+            assert "cannot look into " + closed in box.path("log").read_text()
+
+
 def the_doctor_sees_the_members_settings():
     with Container() as box, box.serving(START, OPEN):
         said = box.run(["/etcd", "doctor", "--write-out=json"], OPEN | {"ETCD_NAME": "default"}, status=None).stdout
@@ -167,4 +180,5 @@ if __name__ == "__main__":
     own_network.enter()
     Path("/etc/hosts").chmod(0o644)  # the test's own file
     run_cases([a_closed_folder_is_not_empty, the_doctor_sees_the_members_settings, etcd_starts_after_a_member_that_was_root,
-               files_as_people_save_them, moves_within_their_chart], only=sys.argv[2:])
+               a_member_with_data_runs_beside_a_closed_folder, files_as_people_save_them, moves_within_their_chart],
+              only=sys.argv[2:])
