@@ -10,6 +10,7 @@ import shutil
 import sys
 import tempfile
 from pathlib import Path
+from unittest import mock
 
 from harness.packages import ROOT
 from harness.programs import run
@@ -114,6 +115,15 @@ def an_unreadable_folder_is_not_empty():
     assert has_data(Path("loop")) and not has_data(Path("absent")) and not has_data(Path("production.ini"))
 
 
+def an_unreadable_folder_counts_only_if_a_setting_names_it():
+    survey, share, old = plugin("modules.survey"), Path("lib/etcd-backups").absolute(), Path("lib/etcd-old").absolute()
+    (old / "member").mkdir(parents=True)
+    share.symlink_to(share)
+    with mock.patch.multiple(survey, USUAL_SETTINGS=(), USUAL_DATA=(os.getcwd()[1:] + "/lib/etcd*",)):
+        assert set(survey.possible_data_dirs("")) == {old}
+        assert set(survey.possible_data_dirs(f'ExecStart=etcd --data-dir="{share}"')) == {old, share}
+
+
 def other_systems_get_the_static_deb():
     usual, static = Path("coracle_1.0_amd64.deb").absolute(), Path("coracle-static_1.0_amd64.deb").absolute()
     hosts = [{"package_format": "deb", "machine": "x86_64", "is_recent_debian": each} for each in (True, False, True)]
@@ -159,4 +169,5 @@ if __name__ == "__main__":
         only_unknown_names_are_reported()
         a_key_file_never_replaces_the_key_in_use()
         an_unreadable_folder_is_not_empty()
+        an_unreadable_folder_counts_only_if_a_setting_names_it()
         other_systems_get_the_static_deb()

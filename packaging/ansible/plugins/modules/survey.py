@@ -53,8 +53,8 @@ def possible_data_dirs(unit: str) -> Iterator[Path]:
     yield from paths_after("data[-_]dir", text)
     for folder in paths_after("WorkingDirectory", unit):
         yield from folder.glob("*.etcd")
-    for pattern in USUAL_DATA:
-        yield from Path("/").glob(pattern)
+    for pattern in USUAL_DATA:  # a name alone is no sign of data: root may be shut out of a share for backups
+        yield from (path for path in Path("/").glob(pattern) if os.path.isdir(path / "member"))
 
 
 def has_open_log(process: Path) -> bool:
