@@ -101,7 +101,7 @@ restore:
   upload: false
   # Or the data of this Pod, after the loss of a majority.
   member: ""
-  # Or the data that the restore with this id has replaced: the newest among the Pods, or that of `member`.
+  # Or the data that the restore with this id has replaced: the newest among the Pods, or with ID@POD that Pod's.
   undo: ""
   # Makes clients drop caches that are newer than the restored data. 0 keeps the revision.
   bumpRevision: 1000000000

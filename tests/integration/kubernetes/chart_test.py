@@ -29,9 +29,17 @@ def refuses_mistakes(chart):
                           "restore.id=a,restore.member=other-1": "restore.member",
                           "restore.undo=a": "restore.id", "restore.id=a,restore.undo=a": "new restore.id",
                           "restore.id=b,restore.undo=a,restore.timeline=1": "one of",
+                          "restore.id=b,restore.undo=a,restore.member=etcd-1": "earlier restore",
+                          "restore.id=b,restore.undo=a@other-1": "etcd-1", "restore.id=a,restore.undo=a@etcd-1": "new restore.id",
                           "settings.ETCD_LISTEN_CLIENT_URLS=https://0.0.0.0:2397": ":2379",
                           "tls.enabled=false,auth.enabled=true": "root.password"}.items():
         assert words in template(chart, values, status=1).stderr, values
+
+
+def an_undo_may_name_a_pod(chart):
+    for source, undo, member in ("undo=a2", "a2", ""), ("undo=a2@etcd-1", "a2", "1"), ("member=etcd-2", "", "2"):
+        text = template(chart, f"{EVERY_POD},restore.id=b,restore.{source}").stdout
+        assert set(re.findall(r'RESTORE_(UNDO|MEMBER)\W+value: "?(\w*)', text)) == {("UNDO", undo), ("MEMBER", member)}
 
 
 def a_name_stays_text(chart):
@@ -69,5 +77,5 @@ def a_finished_restore_withdraws_no_password(_):
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as work:
         run_cases([refuses_mistakes, a_name_stays_text, a_digest_pins_every_image, asks_a_users_issuer_for_no_new_name,
-                   an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password],
+                   an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password, an_undo_may_name_a_pod],
                   run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())

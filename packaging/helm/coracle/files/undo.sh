@@ -37,8 +37,8 @@ newest_folder() {
             if (!claim) refuse("no Pod has data that the restore " undo " has replaced. Correct restore.undo, or roll back. There is:" all)
             for (i = 1; i <= n; i++) {
                 split(row[i], f, ",")
-                if ((f[2] + 0 || is_same()) && f[5] == "") refuse(pod[i] " cannot read the log in " f[1] "; name another Pod in restore.member")
-                if (f[2] + 0 == claim && !is_same()) refuse("the restore " undo " has replaced different clusters; name a Pod in restore.member")
+                if ((f[2] + 0 || is_same()) && f[5] == "") refuse(pod[i] " cannot read the log in " f[1] "; name another Pod: restore.undo=" undo "@POD")
+                if (f[2] + 0 == claim && !is_same()) refuse("the restore " undo " has replaced different clusters; name a Pod: restore.undo=" undo "@POD")
                 if (is_same() && (!best || f[5] + 0 > term || (f[5] + 0 == term && f[6] + 0 > entry))) {
                     best = pod[i] " " f[1]; term = f[5] + 0; entry = f[6] + 0
                 }

@@ -74,10 +74,11 @@ initContainers:
     env: {{- include "coracle.memberEnv" . | nindent 6 }}
       {{- include "coracle.env" (dict "BACKUP_ARCHIVE" (and (include "coracle.archiveClaim" .) "/snapshots/archive")) | indent 6 }}
       - {name: WITHDRAWN, valueFrom: {configMapKeyRef: {name: {{ include "coracle.fullname" . }}, key: WITHDRAWN, optional: true}}}
+      {{- $undo := $restore.undo | default "" | split "@" }}
       {{- /* Also the empty ones, or those of a failed attempt would stay. */}}
       {{- range $name, $value := dict "RESTORE_TIMELINE" (int64 $restore.timeline) "RESTORE_REVISION" (int64 $restore.revision) "RESTORE_TIME" $restore.time
           "RESTORE_SNAPSHOT" $restore.snapshot "RESTORE_UPLOAD" $restore.upload "RESTORE_BUMP" (int64 $restore.bumpRevision)
-          "RESTORE_UNDO" $restore.undo "RESTORE_MEMBER" (regexFind "[0-9]+$" ($restore.member | default "")) }}
+          "RESTORE_UNDO" $undo._0 "RESTORE_MEMBER" (regexFind "[0-9]+$" ($restore.member | default $undo._1 | default "")) }}
       - {name: {{ $name }}, value: {{ $value | default "" | toString | replace "$" "$$" | quote }}}
       {{- end }}
     resources: {{ toJson .Values.resources }}

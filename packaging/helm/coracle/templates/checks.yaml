@@ -17,22 +17,25 @@
     {{- fail (printf "settings.%s must include %s://0.0.0.0:%d" $setting $scheme $port) }}
   {{- end }}
 {{- end }}
-{{- $sources := compact (list $restore.timeline $restore.snapshot (or $restore.undo $restore.member) $restore.upload) }}
+{{- $sources := compact (list $restore.timeline $restore.snapshot $restore.undo $restore.member $restore.upload) }}
 {{- if and (not $restore.id) (or $sources $restore.revision $restore.time) (not (and $restore.check (or $restore.timeline $restore.snapshot))) }}
   {{- fail "a restore needs restore.id; restore.check tries only a timeline or a snapshot" }}
 {{- end }}
 {{- /* "The newest timeline" may be that of an earlier attempt. */}}
 {{- if and (or $restore.id $restore.check) (ne (len $sources) 1) }}
-  {{- fail "a restore needs one of restore.timeline (see `etcd-backup list`), restore.snapshot, restore.member, restore.upload and restore.undo" }}
+  {{- fail "a restore needs one of restore.timeline (see `etcd-backup list`), restore.snapshot, restore.member, restore.upload and restore.undo; empty those of an earlier restore" }}
 {{- end }}
-{{- if and $restore.undo (eq (toString $restore.undo) $restore.id) }}
+{{- if and $restore.undo (eq (toString $restore.undo | split "@")._0 $restore.id) }}
   {{- fail "an undo is a restore of its own, and needs a new restore.id" }}
 {{- end }}
-{{- if gt (len (compact (list $restore.revision $restore.time $restore.snapshot (or $restore.undo $restore.member) $restore.upload))) 1 }}
+{{- if gt (len (compact (list $restore.revision $restore.time $restore.snapshot $restore.undo $restore.member $restore.upload))) 1 }}
   {{- fail "give only one of restore.revision and restore.time, and only with restore.timeline" }}
 {{- end }}
 {{- if and $restore.snapshot (not (or $restore.claim (hasPrefix "s3://" $restore.snapshot))) }}
   {{- fail "restore.snapshot is a file, and needs restore.claim" }}
+{{- end }}
+{{- if not (regexMatch (printf "^[^@]*(@%s-[0-8])?$" $name) ($restore.undo | default "")) }}
+  {{- fail (print "the Pod in restore.undo must be one of " (include "coracle.eachMember" (list . "%[1]s"))) }}
 {{- end }}
 {{- if and $restore.member (not (regexMatch (printf "^%s-[0-8]$" $name) $restore.member)) }}
   {{- fail (print "restore.member must be one of " (include "coracle.eachMember" (list . "%[1]s"))) }}

@@ -1,6 +1,6 @@
 {{/* The users to whom this restore may give back a withdrawn password. A survivor has today's passwords. */}}
 {{- define "coracle.revivableUsers" }}
-{{- if and .Values.restore.id (or .Values.restore.undo (not .Values.restore.member)) }}
+{{- if and .Values.restore.id (not .Values.restore.member) }}
 {{- range $name, $user := .Values.auth.users }}
 {{- if not $user.password }}
 {{ quote $name }}: {{ include "coracle.userHash" $name | quote }}
