@@ -92,13 +92,14 @@ static int64_t step_save(const void *ctx)
     const struct nightly *self = ctx;
     struct nightly_snapshot saved = {0};
     umask(077);
-    if (!nightly_save(self, &saved))
+    bool is_good = nightly_save(self, &saved);
+    if (!saved.path) /* trouble with older snapshots must not prevent the copy */
         return -1;
     if (saved.lacks_v2)
         backup_say(0,
                    "the snapshot lacks the v2 keys, because etcd has sent it; name a member of "
                    "Coracle first in ETCDCTL_ENDPOINTS");
-    return (!self->copy_to || nightly_copy(self, &saved)) && !saved.lacks_v2 ? 0 : -1;
+    return (!self->copy_to || nightly_copy(self, &saved)) && is_good && !saved.lacks_v2 ? 0 : -1;
 }
 
 static int64_t step_copy_only(const void *ctx)

@@ -44,7 +44,7 @@ struct nightly_snapshot {
 bool nightly_fetch(const struct nightly *self, struct nightly_snapshot *saved,
                    bool (*take)(const struct nightly *self, struct nightly_snapshot *saved));
 /* Saves a snapshot, names it, and removes the oldest. May abandon the step with STEP_LACKS_SPACE.
- */
+ * Sets saved->path once the snapshot has its name, even if the rest fails. */
 bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved);
 /* Prints the state of the newest snapshot. */
 bool nightly_check(const struct nightly *self);

@@ -329,23 +329,6 @@ static struct stock stock_of(const struct copies *self, uint64_t keep)
     return stock;
 }
 
-static bool upload_file(struct copies *self, const char *name, const char *path,
-                        const struct space *space, const struct stock *stock)
-{
-    const char *reason;
-    AUTO(snapshot_file_close) struct snapshot_file file;
-    if (!err_ok(snapshot_file_glance(&file, path, self->arena, &reason)))
-        return backup_say(false, "cannot read %s: %s", path, reason);
-    uint64_t bytes = file.map_bytes + file.map_bytes / BYTES_PER_TAG_BYTE + SPACE_METADATA_BYTES;
-    if (space->folder && stock->keep && stock_make_space(stock, space, bytes)) {
-        space_await(space, bytes);
-        if (!err_ok(copies_load(self)))
-            return backup_say(false, "%s", objects_failure(self->objects));
-    }
-    return space_admits(space, file.map_bytes) &&
-           upload(self, name, bytes_of(file.map, file.map_bytes));
-}
-
 /* As in the folder: the last copy from before a fall of the revision stays. */
 static err protect_if_higher(const struct copies *self, struct copy *copy, int64_t revision)
 {
@@ -404,16 +387,48 @@ static err protect_if_restored(const struct copies *self, struct copy *copy, con
     return OK;
 }
 
-static err protect(const struct copies *self, const char *new_name,
-                   const struct nightly_snapshot *saved)
+/* Passes over the copies that a wrong clock has dated later. */
+static struct copy *newest_before(const struct copies *self, const char *new_name)
 {
     struct copy *newest = self->last;
-    while (newest && strncmp(newest->name, new_name, UNTIL_REVISION) > 0) /* a wrong clock's */
+    while (newest && strncmp(newest->name, new_name, UNTIL_REVISION) > 0)
         newest = newest->earlier;
-    TRY(protect_if_higher(self, newest, saved->revision));
-    TRY(protect_if_higher(self, self->last, saved->revision));
-    TRY(protect_if_restored(self, newest, new_name, saved));
-    return newest == self->last ? OK : protect_if_restored(self, self->last, new_name, saved);
+    return newest;
+}
+
+static err protect(const struct copies *self, const char *new_name, int64_t revision)
+{
+    TRY(protect_if_higher(self, newest_before(self, new_name), revision));
+    return protect_if_higher(self, self->last, revision);
+}
+
+/* A full disk may refuse even a mark, so this comes after making space, which spares young copies.
+ */
+static bool protect_before_restore(const struct copies *self, const char *new_name,
+                                   const struct nightly_snapshot *saved)
+{
+    struct copy *newest = newest_before(self, new_name);
+    err result = protect_if_restored(self, newest, new_name, saved);
+    if (err_ok(result) && newest != self->last)
+        result = protect_if_restored(self, self->last, new_name, saved);
+    return err_ok(result) || backup_say(false, "%s", objects_failure(self->objects));
+}
+
+static bool upload_file(struct copies *self, const char *name, const struct nightly_snapshot *saved,
+                        const struct space *space, const struct stock *stock)
+{
+    const char *path = saved->path, *reason;
+    AUTO(snapshot_file_close) struct snapshot_file file;
+    if (!err_ok(snapshot_file_glance(&file, path, self->arena, &reason)))
+        return backup_say(false, "cannot read %s: %s", path, reason);
+    uint64_t bytes = file.map_bytes + file.map_bytes / BYTES_PER_TAG_BYTE + SPACE_METADATA_BYTES;
+    if (space->folder && stock->keep && stock_make_space(stock, space, bytes)) {
+        space_await(space, bytes);
+        if (!err_ok(copies_load(self)))
+            return backup_say(false, "%s", objects_failure(self->objects));
+    }
+    return space_admits(space, file.map_bytes) && protect_before_restore(self, name, saved) &&
+           upload(self, name, bytes_of(file.map, file.map_bytes));
 }
 
 /* Keeps young copies, and the last copy of each other day until `keep` days have one. Those days
@@ -493,17 +508,18 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
     struct copies copies = {arena, objects, self->host};
     const char *name = name_of_now(arena, saved->revision);
     signal(SIGTERM, on_terminate); /* so that S3 is told to drop the parts */
-    /* The mark comes first: once the new copy exists, no later run would see the restore. */
+    /* The marks come first: once the new copy exists, no later run would see the restore. */
     if (!err_ok(copies_load(&copies)) || !err_ok(check_encryption(&copies)) ||
-        !err_ok(protect(&copies, name, saved)))
+        !err_ok(protect(&copies, name, saved->revision)))
         return backup_say(false, "%s", objects_failure(objects));
     const struct space space = objects_place_is_url(self->copy_to)
                                    ? (struct space){0}
                                    : space_of(self->copy_to, saved->size.used_bytes);
     const struct stock stock = stock_of(&copies, self->keep);
     reach_remember(&self->findings->copies, &stock);
-    if (saved->path ? !upload_file(&copies, name, saved->path, &space, &stock)
-                    : !upload_from_member(&copies, name, self->ctl, &space))
+    if (saved->path ? !upload_file(&copies, name, saved, &space, &stock)
+                    : !protect_before_restore(&copies, name, saved) ||
+                          !upload_from_member(&copies, name, self->ctl, &space))
         return false;
     if (saved->path)
         succession_note_copy(saved->path, full_name(&copies, name));

@@ -517,8 +517,8 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
     saved->path = path;
-    return is_complete(self, earlier) && remove_oldest(self, path) && remove_superseded(self) &&
-           remove_before_restores(self, &stock);
+    return remove_oldest(self, path) && remove_superseded(self) &&
+           remove_before_restores(self, &stock) && is_complete(self, earlier);
 }
 
 /* ── Checking ── */

@@ -22,7 +22,7 @@ from harness.clock import DAY_S
 from harness.cluster import Cluster
 from harness.disks import MKFS, hide_mounts
 from harness.programs import need, preloading, run
-from harness.verdict import leave, run_cases, skip
+from harness.verdict import leave, run_cases, skip, skip_part
 
 ETCD, BACKUP, CLOCK_SHIFT = map(os.path.abspath, sys.argv[1:4])
 KIB, MIB = 1 << 10, 1 << 20
@@ -251,6 +251,41 @@ def an_unreadable_folder_is_not_empty(member):
         assert site.run("--check", status=1).stdout == "unreadable: %s\n" % folder
 
 
+def a_damaged_inode_stops_no_copy(member):
+    need("debugfs")
+    with open_site(member) as site, tempfile.NamedTemporaryFile(dir=member.cluster.dir) as image:
+        damaged, = site.nights(1)
+        image.truncate(32 * MIB)
+        run(*MKFS["ext4"], "-e", "continue", "-d", site.disk, image.name)
+        run("debugfs", "-w", "-R", "clri " + damaged.name, image.name)
+        damaged.unlink()
+        folder = Path(tempfile.mkdtemp(dir=member.cluster.dir))
+        if run("mount", "-o", "loop", image.name, folder, status=None).returncode:
+            skip_part("ext4 cannot be mounted")
+            return
+        try:
+            site.settings |= {"BACKUP_DIR": folder, "BACKUP_COPY_TO": site.disk, "BACKUP_KEEP": 2}
+            site.now += 200 * DAY_S  # so that no file is young
+            for _ in range(3):
+                assert "cannot list" in site.night(status=1).stderr
+            assert len(site.files()) == len(set(os.listdir(folder)) - {damaged.name, "lost+found"}) == 2
+        finally:
+            run("umount", "--lazy", folder)
+
+
+def a_full_disk_makes_space_for_a_mark(member):
+    """An encrypted mark is not empty. Without a snapshot to compare, the day's earlier copy needs a mark."""
+    with open_site(member, "copy") as site, tempfile.NamedTemporaryFile("w", dir=member.cluster.dir) as keys:
+        print("5a" * 32, file=keys, flush=True)
+        site.settings |= {"BACKUP_KEY_FILE": keys.name, "BACKUP_MEMBER_DIR": member.dir}
+        earlier = site.nights(6)[-1]
+        site.resize(0)
+        site.settings |= {"BACKUP_DIR": site.disk.parent / "empty", "BACKUP_KEEP": 2}
+        site.now += 3600
+        site.run()
+        assert site.files()[-2] == earlier and os.path.exists("%s.before-restore" % earlier)
+
+
 def a_refused_login_names_its_setting(_):
     with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster, open_site(cluster.members[0]) as site:
         for path, body in (("user/add", {"name": "root", "password": "secret"}),
@@ -269,7 +304,8 @@ def main():
         skip("mounts are not permitted")
     cases = [a_tight_night_costs_two_or_none, failed_nights_share_the_allowance, a_small_disk_rotates,
              only_an_early_deletion_is_a_loss, one_from_before_a_restore_waits_for_its_turn,
-             a_loss_is_known_without_metrics, an_unreadable_folder_is_not_empty, a_refused_login_names_its_setting]
+             a_loss_is_known_without_metrics, an_unreadable_folder_is_not_empty, a_refused_login_names_its_setting,
+             a_damaged_inode_stops_no_copy, a_full_disk_makes_space_for_a_mark]
     with Cluster(ETCD) as cluster:
         grow(cluster.members[0], 0, 512 * KIB)
         run_cases(cases + [a_full_xfs_rotates, sixty_nights] * bool(sys.argv[4:]), cluster.members[0], only=sys.argv[4:])
