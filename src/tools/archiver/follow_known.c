@@ -32,6 +32,14 @@ static uint64_t number_of(struct bytes known)
     return err_ok(number_read_unsigned(text, 16, &number)) ? number : 0;
 }
 
+static bool has_cluster(const struct archive_root *root, uint64_t cluster_id)
+{
+    for (size_t i = 0; i < root->count; i++)
+        if (root->rows[i].cluster_id == cluster_id)
+            return true;
+    return false;
+}
+
 err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive,
                       uint64_t cluster_id)
 {
@@ -52,7 +60,7 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
             return archive_root_open(root, archive, cluster_id);
         }
         bool differs = !bytes_equal(buf_bytes(&known), text_of(root->identity.id, id));
-        if (differs && !objects_place_is_url(place))
+        if (differs && !(objects_place_is_url(place) && has_cluster(root, cluster_id)))
             return archive_fail(archive, ERR_UNREACHABLE,
                                 "%s does not hold the archive that this host has written: mount "
                                 "it, or remove %s/%s to use what is there now",

@@ -10,7 +10,7 @@
 
 /* As archive_root_open, and remembers the ID. A `state_dir` of "" remembers nothing. If the state
  * folder fails, that is only logged, because it must not stop the backup.
- * Fails also: ERR_UNREACHABLE if a folder no longer holds the remembered archive. A bucket cannot
- * be unmounted, so there the remembered ID only replaces an expired root record. */
+ * Fails also: ERR_UNREACHABLE if the place no longer holds the remembered archive. A bucket cannot
+ * be unmounted, so it may also be empty, or hold another archive of this cluster. */
 MUST err follow_known_open(const char *state_dir, struct archive_root *root,
                            struct archive *archive, uint64_t cluster_id);

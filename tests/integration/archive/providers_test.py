@@ -80,6 +80,12 @@ def ignored_conditions(cluster):
     known, = Path(archive.scratch).glob("state0/archive-*")
     known.write_text("%016x\n" % 7)  # an archiver of an earlier release has lost that race
     start_together(archive, cluster, 1)
+    known.write_text("%016x\n" % 7)  # the bucket has been emptied, and given to another cluster
+    with Cluster(ETCD) as retired:
+        follower = archive.follow(retired.endpoints(), "--state-dir=%s" % known.parent)
+        follower.wait_for_log("does not hold the archive that this host has written")
+        follower.kill()
+    assert not names(mock, "timelines/0002")
 
 
 def ceph(cluster):
