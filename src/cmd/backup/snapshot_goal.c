@@ -197,20 +197,6 @@ static void name_replaced(struct reading *reading, const struct archive_timeline
     }
 }
 
-/* Whether the cluster has left `other` for a history that it had before. */
-static bool was_undone(const struct archive_root *root, const struct archive_timeline *other,
-                       const struct archive_timeline *chosen)
-{
-    const struct archive_root_row *left = archive_root_row_of(root, other->number);
-    const struct archive_root_row *own = archive_root_row_of(root, chosen->number);
-    if (left && own && archive_histories_differ(left->history_id, own->history_id))
-        for (size_t i = 0; i < root->count; i++)
-            if (root->rows[i].timeline < left->timeline &&
-                root->rows[i].history_id == own->history_id)
-                return true;
-    return other->undone_ms != 0;
-}
-
 static int choose_newest(struct snapshot_goal *self, struct reading *reading,
                          const struct snapshot_options *options)
 {
@@ -225,12 +211,12 @@ static int choose_newest(struct snapshot_goal *self, struct reading *reading,
     const struct archive_span *last = &timeline->spans[timeline->span_count - 1];
     if (span != last)
         return refuse_span(reading, timeline, last);
-    /* A cluster that has lost its data is archived like any other. */
+    /* A cluster that has lost its data is archived like any other. And a replaced host that
+     * wakes up looks like a restore that was undone. */
     for (size_t i = 0; i < reading->catalog.count; i++) {
         const struct archive_timeline *other = &reading->catalog.timelines[i];
         const struct archive_span *its = archive_timeline_newest(other);
-        if (is_allowed(other, options) && its && its->last > span->last &&
-            !was_undone(&reading->root, other, timeline))
+        if (is_allowed(other, options) && its && its->last > span->last)
             return ctl_fail(CTL_ERROR,
                             "timeline %" PRIu32 " is the newest, but timeline %" PRIu32
                             " reaches a higher revision: choose one with --timeline",

@@ -68,8 +68,13 @@ class Site:
     def drill(self):
         return self.archive.run("drill", "--endpoints", self.member.client, "--command-timeout=60s").stderr
 
-    def check(self, *replaced):
-        said = self.archive.snapshot()
+    def check(self, *replaced, lower_timeline=None):
+        """A present that lies below another timeline's revision may be a stale host's, so it must be named."""
+        if lower_timeline:
+            said = self.archive.refusal() + self.archive.snapshot("--timeline=%d" % lower_timeline)
+            assert "timeline %d is the newest, but" % lower_timeline in said, said
+        else:
+            said = self.archive.snapshot()
         assert "revision %d:" % self.revision in said, said
         assert re.findall(r"use --timeline=(\d+)", said) == list(map(str, replaced)), said
         for moment, revision in self.moments.items():
@@ -101,7 +106,7 @@ def undo_with_the_old_directories():
         link.refusals = {}
         absent.wait_for_log("resuming a timeline", '"timeline":3')
         absent.stop()
-        site.check(2, 1)
+        site.check(2, 1, lower_timeline=3)
 
 
 def undo_with_a_salvage():
@@ -130,14 +135,14 @@ def an_archiver_has_gone_back():
         site.write(1)
         site.follower.stop()
         shutil.move(hidden, site.archive.place + "/timelines")
-        site.check(2)
+        site.check(2, lower_timeline=1)
 
         shutil.rmtree(site.archive.place + "/root")  # now only its silence shows that the second timeline has ended
         assert "may both cover" in site.archive.refusal()
         site.clock.set(clock_ns=3 * DAY_NS)
         site.follower = site.follow()
         site.write(1)
-        site.check(2)
+        site.check(2, lower_timeline=1)
 
 
 def the_past_outlives_a_restore():
