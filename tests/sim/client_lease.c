@@ -102,6 +102,8 @@ void leases_check_last(struct clients *self)
             lease->asked_us > lease->granted_us ? lease->asked_us : lease->granted_us;
         if (sim->healed_us > from_us)
             from_us = sim->healed_us;
+        if (sim->disk_ended_us > from_us) /* a new leader begins the TTL anew */
+            from_us = sim->disk_ended_us;
         if (!lease->revoked && from_us + sim_slower(sim, LEASE_END_US) < sim->now_us)
             sim_fail(sim, "lease %lld of %lld s never ends, nobody asked for it since %llu ms",
                      (long long)lease->id, (long long)lease->ttl_s,
