@@ -2,8 +2,6 @@
 
 #include <sys/param.h>
 
-#define SILENCE_MS (2 * ARCHIVE_DAY_MS)
-
 /* Copied disks keep both IDs, and a restore changes at least one. */
 static bool ids_differ(const struct archive_root *root, uint32_t one, uint32_t other)
 {
@@ -53,8 +51,7 @@ static uint64_t undone_ms(const struct archive_catalog *catalog, struct archive 
             continue;
         bool was_restored = archive_root_descends(root, later->number, old->number) &&
                             ids_differ(root, later->number, old->number);
-        bool has_ended = was_restored || old->last_ms > later->last_ms + SILENCE_MS;
-        uint64_t resumed_ms = has_ended ? first_write_ms(old, archive, later->first_ms) : 0;
+        uint64_t resumed_ms = was_restored ? first_write_ms(old, archive, later->first_ms) : 0;
         if (resumed_ms <= later->last_ms)
             return 0;
         found_ms = found_ms ? MIN(found_ms, resumed_ms) : resumed_ms;

@@ -137,12 +137,8 @@ def an_archiver_has_gone_back():
         shutil.move(hidden, site.archive.place + "/timelines")
         site.check(2, lower_timeline=1)
 
-        shutil.rmtree(site.archive.place + "/root")  # now only its silence shows that the second timeline has ended
+        shutil.rmtree(site.archive.place + "/root")  # now nothing shows that the second timeline was a restore's
         assert "may both cover" in site.archive.refusal()
-        site.clock.set(clock_ns=3 * DAY_NS)
-        site.follower = site.follow()
-        site.write(1)
-        site.check(2, lower_timeline=1)
 
 
 def the_past_outlives_a_restore():
@@ -229,11 +225,15 @@ def a_quiet_stranger_is_no_restore():
     with open_site() as site, Cluster(ETCD) as other:
         stranger = site.follow(other.endpoints())
         stranger.wait_for_log("took a base")
+        moment = moment_between(0)
         site.follower.stop()
         site.follower = site.follow()
         site.write(1)
         stranger.stop()
         assert "may both cover" in site.archive.refusal()
+        site.follower.set_clock(site.clock, 3 * DAY_NS)
+        site.write(1)
+        assert "may both cover" in site.archive.refusal("--time", moment)
 
 
 if __name__ == "__main__":
