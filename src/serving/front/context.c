@@ -72,9 +72,12 @@ bool front_postpone(struct request *request, bool (*job)(struct request *))
 {
     if (!request->conn || !client_conn_has_slice(&request->conn->base))
         return false;
+    struct list *queue = &request->front->postponed;
+    if (!list_empty(queue) && LIST_ENTRY(queue->next, struct request, node)->conn != request->conn)
+        return false;
     front_add_job(request, job);
     list_remove(&request->node);
-    list_push(&request->front->postponed, &request->node);
+    list_push(queue, &request->node);
     return true;
 }
 

@@ -114,7 +114,8 @@ bool front_slice_over(struct front *self, uint64_t begin_ns);
 bool front_is_late(struct front *self);
 /* If the request's connection has much output, adds the job and returns true. Such jobs alternate
  * with writes, so that answers are sent while they are in the processor's cache. They have a slice
- * of their own, and never wait for the client.
+ * of their own, and never wait for the client. Only one connection has them at a time, or a short
+ * burst would wait for all reads of the others.
  * Only after a reply of the core: before it, the waiting answers must hold back further calls. */
 bool front_postpone(struct request *request, bool (*job)(struct request *));
 /* Calls job, in turn with other requests' jobs, for as long as it returns true. If the request's
