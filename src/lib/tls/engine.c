@@ -15,6 +15,19 @@
 
 /* ---- OpenSSL's way to the buffers -------------------------------------------------------- */
 
+/* OpenSSL would free its buffer after each record, and wipe all 16 KiB of it after each read. It
+ * still wipes what has been read. From 3.2 on, it copies a cleared mode only when keys change, and
+ * could then keep a buffer for good. */
+static void keep_buffers(struct tls_engine *self, bool more_follows)
+{
+    if (OpenSSL_version_num() >= 0x30200000L)
+        return;
+    if (more_follows)
+        SSL_clear_mode(self->ssl, SSL_MODE_RELEASE_BUFFERS);
+    else
+        SSL_set_mode(self->ssl, SSL_MODE_RELEASE_BUFFERS);
+}
+
 static int bio_read(BIO *bio, char *to, size_t cap, size_t *ret_len)
 {
     struct tls_engine *self = BIO_get_data(bio);
@@ -26,6 +39,7 @@ static int bio_read(BIO *bio, char *to, size_t cap, size_t *ret_len)
     }
     memcpy(to, self->input.data, *ret_len);
     self->input = bytes_skip(self->input, *ret_len);
+    keep_buffers(self, self->established && self->input.len > 0);
     return 1;
 }
 
@@ -317,6 +331,7 @@ err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t 
     forget_errors();
     while (len > 0) {
         size_t record_len = len < RECORD_BYTES ? len : RECORD_BYTES, written;
+        keep_buffers(self, len > record_len);
         if (!SSL_write_ex(self->ssl, cursor_gather(from, record_len, room), record_len, &written))
             return fail(self);
         len -= record_len;

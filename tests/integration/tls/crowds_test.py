@@ -82,6 +82,34 @@ def silent_and_slow():
         assert settled.ask()[0] == 200
 
 
+def idle_after_several_records():
+    """OpenSSL's buffers are kept between adjacent records, but not after the last one."""
+    context = client_context(None, None)
+    with Server(**pair()) as server, contextlib.ExitStack() as stack:
+        def idle_client():
+            connection, client = stack.enter_context(tcp(server.at["client"])), Client(context)
+            flights = client.flights(connection)
+            connection.sendall(next(flights))
+            finished = next(flights)
+            client.tls.write(b"GET /metrics HTTP/1.1\r\n")
+            client.tls.write(b"Host: x\r\nContent-Length: 40000\r\n\r\n" + bytes(40000))
+            connection.sendall(finished + client.output.read())
+            answer = b""
+            while len(answer) < 40000:
+                client.input.write(connection.recv(1 << 16) or b"closed")
+                with contextlib.suppress(ssl.SSLWantReadError):
+                    while True:
+                        answer += client.tls.read(1 << 16)
+            assert answer.startswith(b"HTTP/1.1 200")
+
+        for _ in range(50):
+            idle_client()
+        before_kib = server.memory_kib()
+        for _ in range(400):
+            idle_client()
+        assert_grown_below(server, before_kib, 34 * 400)  # each takes 24 KiB, and a buffer has 17
+
+
 def a_busy_host_finishes_its_handshakes():
     """It has more clients than there are places, and answers none until the member has begun with all of them."""
     context = client_context(None, None)
@@ -289,4 +317,4 @@ def mutations():
 
 main(silent_and_slow, a_busy_host_finishes_its_handshakes, a_few_slow_clients_shield_no_stalled_ones, too_many_stall,
      in_small_pieces, stop_during_handshakes, mutations, a_storm_in_a_container, stalled_clients_in_a_container,
-     a_stream_of_stalled_clients_in_a_container)
+     a_stream_of_stalled_clients_in_a_container, idle_after_several_records)
