@@ -282,7 +282,7 @@ bool lone_member_pass(struct lone_member *self, bool with_core)
     io_loop_run_once(self->loop, waits);
     bool more = with_core && run_core(self);
     return more || waits || reads != front_read_count(self->front) ||
-           !list_empty(&self->front->jobs) || !list_empty(&self->front->postponed);
+           !list_empty(&self->front->jobs);
 }
 
 void lone_member_skip(struct lone_member *self, uint64_t ms)

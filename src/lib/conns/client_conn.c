@@ -3,9 +3,6 @@
 #include "base/pause.h"
 #include "conns/client_conns.h"
 
-/* With the answer that exceeds it, this is about one batch of TLS. */
-#define BURST_BYTES ((size_t)54 << 10)
-
 void client_conn_has_output(struct client_conn *self)
 {
     if (self->closing || !list_empty(&self->output_node))
@@ -82,17 +79,6 @@ bool client_conn_write(struct client_conn *self)
     }
     self->writable = wrote == bytes;
     return self->writable && rpc_conn_wants_write(self->rpc);
-}
-
-bool client_conn_has_burst(const struct client_conn *self)
-{
-    return rpc_conn_copied_bytes(self->rpc) >= BURST_BYTES;
-}
-
-bool client_conn_has_slice(const struct client_conn *self)
-{
-    return self->writable &&
-           rpc_conn_copied_bytes(self->rpc) >= self->set->config.limits.slice_bytes;
 }
 
 void client_conn_write_early(struct client_conn *self)

@@ -37,11 +37,6 @@ void client_conn_update_want(struct client_conn *self);
 void client_conn_read(struct client_conn *self);
 /* Writes once. Returns true if there is more output and the socket may take it. */
 bool client_conn_write(struct client_conn *self);
-/* Whether so much output waits that it should leave now, while it is in the processor's cache. */
-bool client_conn_has_burst(const struct client_conn *self);
-/* Whether a whole slice waits for the next write, so that a further answer would be copied twice.
- */
-bool client_conn_has_slice(const struct client_conn *self);
 /* Writes ahead of the set's turn, which still does the rest and closes a connection that failed.
  * Not from inside a handler of rpc. */
 void client_conn_write_early(struct client_conn *self);

@@ -276,11 +276,6 @@ unsigned rpc_conn_open_count(const struct rpc_conn *self)
     return self->open_count;
 }
 
-size_t rpc_conn_copied_bytes(const struct rpc_conn *self)
-{
-    return self->out.has_sources ? 0 : self->out.bytes;
-}
-
 size_t rpc_conn_unsent_bytes(const struct rpc_conn *self)
 {
     return self->out.bytes + (self->h2 ? self->h2->link.unsent_bytes : 0);

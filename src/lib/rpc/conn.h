@@ -109,6 +109,3 @@ bool rpc_conn_takes_calls(const struct rpc_conn *self);
 unsigned rpc_conn_open_count(const struct rpc_conn *self);
 /* Everything that waits for socket or windows. */
 size_t rpc_conn_unsent_bytes(const struct rpc_conn *self);
-/* Those of them that wait only for the socket, if all are copies; else 0. A data source refills the
- * queue after each write, so writing it early would never end. */
-size_t rpc_conn_copied_bytes(const struct rpc_conn *self);

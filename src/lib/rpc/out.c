@@ -166,7 +166,6 @@ void out_put_source(struct out *self, struct out_source *source, size_t n)
         return;
     source->unframed -= n;
     source->refs++;
-    self->has_sources = true;
     struct out_segment *segment = segment_push(self);
     segment->source = source;
     segment->len = n;

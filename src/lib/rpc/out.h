@@ -40,7 +40,6 @@ struct out {
     struct out_block *first, *last;
     size_t bytes;
     uint64_t written_bytes; /* since out_init */
-    bool has_sources;       /* or had any, since it was last empty */
     bool broken; /* a data source failed where zeros would be taken for a whole message */
 };
 

@@ -177,8 +177,6 @@ static void range_after_barrier(struct request *request, const struct replica_re
     err e = front_may_read_keys(request->front, reply);
     if (e.code)
         request_fail(request, e);
-    else if (front_postpone(request, range_again))
-        request->range_ns = clock_mono_ns();
     else
         range_read(request);
 }

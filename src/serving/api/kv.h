@@ -39,9 +39,8 @@ void kv_answer_header(struct request *request, int64_t revision);
 void kv_range_stream(struct request *request, const ProtobufCMessage *message);
 void kv_txn(struct request *request, const ProtobufCMessage *message);
 
-/* For a read that was postponed, or begins again after a fetch. The newer view may hold values that
- * were written after the caller's permission was revoked. Returns false if it has refused the
- * request. */
+/* For a read that begins again after a fetch. The newer view may hold values that were written
+ * after the caller's permission was revoked. Returns false if it has refused the request. */
 static inline bool kv_is_still_permitted(struct request *request)
 {
     err e = access_recheck(request, front_view(request->front));

@@ -68,19 +68,6 @@ void front_add_job(struct request *request, bool (*job)(struct request *))
     list_push(&request->front->jobs, &request->node);
 }
 
-bool front_postpone(struct request *request, bool (*job)(struct request *))
-{
-    if (!request->conn || !client_conn_has_slice(&request->conn->base))
-        return false;
-    struct list *queue = &request->front->postponed;
-    if (!list_empty(queue) && LIST_ENTRY(queue->next, struct request, node)->conn != request->conn)
-        return false;
-    front_add_job(request, job);
-    list_remove(&request->node);
-    list_push(queue, &request->node);
-    return true;
-}
-
 static void request_fetched(struct fetcher *fetcher)
 {
     struct request *request = LIST_ENTRY(fetcher, struct request, fetcher);

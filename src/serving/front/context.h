@@ -64,7 +64,6 @@ struct front {
     struct admission admission;
     struct to_core to_core;
     struct list jobs;
-    struct list postponed;       /* jobs before their first turn (front_postpone) */
     struct list awaiting_leader; /* held requests (dispatch.c) */
     struct list store_sources;   /* store_source.c */
     uint64_t entered_ms;         /* when it took up a new store */
@@ -112,12 +111,6 @@ void front_worker_guard_leave(const struct front *self);
 bool front_slice_over(struct front *self, uint64_t begin_ns);
 /* True if the running stage has used its slice. Work that may take long must then become a job. */
 bool front_is_late(struct front *self);
-/* If the request's connection has much output, adds the job and returns true. Such jobs alternate
- * with writes, so that answers are sent while they are in the processor's cache. They have a slice
- * of their own, and never wait for the client. Only one connection has them at a time, or a short
- * burst would wait for all reads of the others.
- * Only after a reply of the core: before it, the waiting answers must hold back further calls. */
-bool front_postpone(struct request *request, bool (*job)(struct request *));
 /* Calls job, in turn with other requests' jobs, for as long as it returns true. If the request's
  * running job calls this, the new job replaces it, whatever the running job returns. */
 void front_add_job(struct request *request, bool (*job)(struct request *));

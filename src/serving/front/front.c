@@ -12,8 +12,7 @@
 
 static bool has_work(struct front *self)
 {
-    return !list_empty(&self->jobs) || !list_empty(&self->postponed) ||
-           admission_may_admit_waiting(self);
+    return !list_empty(&self->jobs) || admission_may_admit_waiting(self);
 }
 
 static bool run_input(void *ctx)
@@ -173,7 +172,6 @@ err front_new(const struct front_config *config, struct front **ret_front)
     list_init(&self->admission.waiting);
     list_init(&self->admission.line_node);
     list_init(&self->jobs);
-    list_init(&self->postponed);
     list_init(&self->sort_waiters);
     list_init(&self->awaiting_leader);
     list_init(&self->store_sources);

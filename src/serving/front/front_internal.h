@@ -156,5 +156,3 @@ void store_switch_look_for_leader(struct front *self);
 void jobs_run(struct front *self);
 /* For front.sort_timer. */
 void jobs_resume_sorts(void *ctx);
-/* Gives all postponed jobs their first turn now. Inside a guard. */
-void jobs_run_postponed(struct front *self);

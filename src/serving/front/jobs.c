@@ -35,13 +35,13 @@ void jobs_resume_sorts(void *ctx)
 
 /* Jobs take turns, in a slice of their own, so that neither busy clients nor one long job can
  * starve the others. */
-static void run_jobs(struct front *self, struct list *queue, uint64_t slice_ns)
+void jobs_run(struct front *self)
 {
     struct list round;
     list_init(&round);
-    put_first(&round, queue);
+    put_first(&round, &self->jobs);
     uint64_t now_ns = self->stage_begin_ns = clock_mono_ns();
-    while (!list_empty(&round) && now_ns - self->stage_begin_ns <= slice_ns) {
+    while (!list_empty(&round) && now_ns - self->stage_begin_ns <= FRONT_SLICE_NS) {
         uint64_t job_begin_ns = now_ns;
         struct request *request = LIST_ENTRY(list_pop(&round), struct request, node);
         if (front_is_fetching_for(request))
@@ -63,23 +63,6 @@ static void run_jobs(struct front *self, struct list *queue, uint64_t slice_ns)
              * window updates that the job waits for would never arrive. */
             request_set_credit(request, CREDIT_UNREAD);
         }
-        if (queue == &self->postponed && request->conn &&
-            client_conn_has_burst(&request->conn->base)) {
-            client_conn_write_early(&request->conn->base); /* may free the request */
-            now_ns = clock_mono_ns();
-        }
     }
-    put_first(queue, &round);
-}
-
-void jobs_run_postponed(struct front *self)
-{
-    run_jobs(self, &self->postponed, UINT64_MAX);
-}
-
-void jobs_run(struct front *self)
-{
-    run_jobs(self, &self->jobs, FRONT_SLICE_NS);
-    if (!list_empty(&self->postponed))
-        run_jobs(self, &self->postponed, FRONT_SLICE_NS / 2);
+    put_first(&self->jobs, &round);
 }

@@ -62,7 +62,7 @@ struct request_refusal {
 };
 
 struct request {
-    struct list node; /* in none or one of admission.waiting, awaiting_leader, jobs or postponed */
+    struct list node; /* in the front's admission.waiting, awaiting_leader or jobs, or in no list */
     struct list conn_node;
     struct large_message large;
     struct front *front;

@@ -103,9 +103,6 @@ static void set_store(struct front *self, const struct front_store *store)
 void front_leave_store(struct front *self)
 {
     (void)to_core_take_replies(self);
-    front_guard_enter(self);
-    jobs_run_postponed(self); /* their barriers hold only for this store */
-    front_guard_leave(self);
     to_core_let_go(self); /* all that has been asked so far is the old core's, and is lost */
     to_core_hold(self);
     front_guard_enter(self);

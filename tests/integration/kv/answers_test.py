@@ -9,15 +9,14 @@ import contextlib
 import glob
 import json
 import os
-import signal
 import struct
 import subprocess
 import sys
 import urllib.request
 
 from harness import damage, http2 as hb
-from harness.client import Client, b64, error_of, grpc, post, rpc, wait_leader
-from harness.cluster import STEADY_LEADER, Cluster, http_get
+from harness.client import Client, b64, error_of, grpc, post, rpc
+from harness.cluster import Cluster, http_get
 from harness.contend import Contend
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
@@ -432,23 +431,6 @@ def pipelined_gets(binary):
         member.stop()
 
 
-def short_burst_beside_a_long_one(binary):
-    """Both pass one barrier, and each exceeds one write. The warnings of slow calls tell the order of the answers."""
-    window, flags = 1 << 30, [*STEADY_LEADER, "--client-threads=1", "--warning-unary-request-duration=1ns"]
-    with Cluster(binary, 2, flags) as cluster, Client(leader := wait_leader(cluster.members)) as client:
-        client.put(b"k", bytes(30000))
-        follower, = set(cluster.members) - {leader}
-        with hb.connect(leader.client) as long, hb.connect(leader.client) as short:
-            follower.signal(signal.SIGSTOP)
-            for s, count in (long, 40), (short, 15):
-                due = leader.calls("Range") + count
-                s.sendall(hb.opening(window=window) + hb.frame(hb.WINDOW_UPDATE, 0, 0, window.to_bytes(4)) +
-                          b"".join(hb.grpc_call(KV + "Range", hb.field(1, b"k"), 2 * n + 1) for n in range(count)))
-                wait_for(lambda due=due: leader.calls("Range") == due, "the reads have arrived")
-            follower.signal(signal.SIGCONT)
-            assert "%s:%d" % long.getsockname() in leader.wait_for_log(KV + "Range", count=55)
-
-
 def unknown_alarms(binary):
     """Alarms of types that nobody knows are kept, and shown by their number."""
     with Cluster(binary) as cluster:
@@ -470,7 +452,7 @@ def unknown_alarms(binary):
 
 CASES = [unread_answers, locks, long_queue, large_value, gateway, lease_lists, pages, gaps, keys_alone, list_lengths,
          long_list_among_short_ones, unread_sorted_streams, url_as_authority, many_operations, damaged_values,
-         pipelined_gets, short_burst_beside_a_long_one, unknown_alarms]
+         pipelined_gets, unknown_alarms]
 
 
 def main():

@@ -95,7 +95,6 @@ static void test_many_lists_at_once(void **state)
     for (unsigned turn = 0; turn < 5000; turn++) {
         (void)pair_to_client(&pair, 3000);
         (void)pair_to_server(&pair, SIZE_MAX);
-        assert_int_equal(rpc_conn_copied_bytes(pair.conn), 0); /* so nobody writes it early */
         size_t bytes = rpc_pool_bytes(pair.server_pool);
         most = bytes > most ? bytes : most;
     }
