@@ -124,8 +124,10 @@ static err read_aligned(int fd, size_t block, uint8_t *to, size_t len, uint64_t 
     const size_t most = DIRECT_READ_BYTES_MAX;
     const size_t blocks = (offset % block + len) / block + 1;
     const size_t chunk = blocks < most / block ? blocks * block : most;
-    uint8_t *bounce = aligned_alloc(block, chunk);
-    CHECK(bounce);
+    /* glibc 2.36 seldom reuses a freed block of aligned_alloc, so a scrub would grow the heap. */
+    uint8_t *memory = malloc(chunk + block);
+    CHECK(memory);
+    uint8_t *bounce = memory + (block - (uintptr_t)memory % block);
     size_t done = 0;
     err e = OK;
     while (done < len) {
@@ -148,7 +150,7 @@ static err read_aligned(int fd, size_t block, uint8_t *to, size_t len, uint64_t 
         if ((size_t)n < chunk)
             break; /* the end of the file */
     }
-    free(bounce);
+    free(memory);
     if (err_ok(e))
         *ret_len = done;
     return e;
