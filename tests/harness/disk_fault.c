@@ -360,7 +360,7 @@ int openat64(int dir, const char *path, int flags, ...)
     return STRIKE_AT(openat64, dir, path, -1, call(dir, path, flags, mode));
 }
 
-ssize_t pread64(int fd, void *to, size_t len, off64_t offset)
+static ssize_t read_at(int fd, void *to, size_t len, off64_t offset)
 {
     /* As a filesystem whose direct reads need this alignment. */
     const char *sector = getenv("DISK_SECTOR_BYTES");
@@ -370,6 +370,20 @@ ssize_t pread64(int fd, void *to, size_t len, off64_t offset)
         return -1;
     }
     return STRIKE(pread64, fd, -1, NEXT(pread64)(fd, to, len, offset));
+}
+
+ssize_t pread64(int fd, void *to, size_t len, off64_t offset)
+{
+    return read_at(fd, to, len, offset);
+}
+
+/* A fortified build calls this where it knows the size of the buffer. */
+ssize_t __pread64_chk(int fd, void *to, size_t len, off64_t offset, size_t room);
+ssize_t __pread64_chk(int fd, void *to, size_t len, off64_t offset, size_t room)
+{
+    if (len > room)
+        abort();
+    return read_at(fd, to, len, offset);
 }
 
 int ftruncate64(int fd, off64_t size)
