@@ -5,6 +5,7 @@
 #include "backup/backup.h"
 #include "backup/days.h"
 #include "backup/reading.h"
+#include "backup/snapshot_goal.h"
 
 #include <inttypes.h>
 
@@ -164,6 +165,13 @@ static void verify_present(struct verifying *self)
                             "%s went on after %s had begun: if one does not belong here, stop its "
                             "archiver and move its folder away",
                             reading_timeline(reading, rival), reading_timeline(reading, newest)));
+    const struct snapshot_goal present = {newest, .until_ms = UINT64_MAX};
+    const struct archive_timeline *undone = snapshot_goal_undone(&present, reading);
+    if (undone)
+        (void)fprintf(stderr,
+                      "Warning: %s continues the data that %s had replaced. Unless you have undone "
+                      "that restore, the archiver follows a replaced host.\n",
+                      reading_timeline(reading, newest), reading_timeline(reading, undone));
     uint64_t last_ms = newest->spans[newest->span_count - 1].last_ms;
     bool is_too_old = self->max_age_ms && archive_now_ms() > last_ms + self->max_age_ms;
     if (!is_too_old && archive_now_ms() <= last_ms + SUSPECT_AGE_MS)

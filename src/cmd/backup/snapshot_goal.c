@@ -52,6 +52,12 @@ static int choose_by_revision(struct snapshot_goal *self, struct reading *readin
                                                   : refuse_span(reading, self->timeline, found);
 }
 
+static bool owners_differ(struct archive_root_row one, struct archive_root_row other)
+{
+    return one.cluster_id != other.cluster_id ||
+           archive_histories_differ(one.history_id, other.history_id);
+}
+
 /* The last timeline before this one that is of another cluster or history; NULL. One that its own
  * follower has left for this one does not count. With counts_copies, any of the same history
  * does: after copied or reverted disks, either may be the original's. */
@@ -61,8 +67,7 @@ other_cluster(struct reading *reading, const struct archive_timeline *timeline, 
     struct archive_root_row own = reading_owner(reading, timeline);
     while (timeline > reading->catalog.timelines) {
         const struct archive_root_row earlier = reading_owner(reading, --timeline);
-        bool differs = earlier.cluster_id != own.cluster_id ||
-                       archive_histories_differ(earlier.history_id, own.history_id);
+        bool differs = owners_differ(earlier, own);
         bool is_copy =
             counts_copies && !differs && own.history_id && earlier.history_id == own.history_id;
         if (!is_copy && (!differs || earlier.timeline == own.predecessor))
@@ -99,6 +104,48 @@ int snapshot_goal_choose_timeline(struct snapshot_goal *self, struct reading *re
     return CTL_OK;
 }
 
+/* A cluster that was restored to an earlier revision does not. */
+static bool begins_after(struct reading *reading, const struct archive_timeline *timeline,
+                         const struct archive_timeline *earlier)
+{
+    const struct archive_name start = {timeline->number, ARCHIVE_START};
+    struct archive_head head;
+    return archive_get_head(&reading->archive, &start, &head).code ||
+           head.position.revision >= earlier->spans[earlier->span_count - 1].last;
+}
+
+const struct archive_timeline *snapshot_goal_undone(const struct snapshot_goal *self,
+                                                    struct reading *reading)
+{
+    const struct archive_catalog *catalog = &reading->catalog;
+    const struct archive_timeline *other, *between = NULL;
+    for (other = catalog->timelines + catalog->count - 1; other > self->timeline; other--)
+        if (other->undone_ms && other->undone_ms <= self->until_ms)
+            return other;
+    const struct archive_root_row own = reading_owner(reading, self->timeline);
+    while (other > catalog->timelines) {
+        if (!(--other)->span_count)
+            continue;
+        if (owners_differ(reading_owner(reading, other), own))
+            between = between ? between : other;
+        else if (between && begins_after(reading, self->timeline, other))
+            return between;
+    }
+    return NULL;
+}
+
+static int refuse_return(const struct snapshot_goal *self, struct reading *reading)
+{
+    const struct archive_timeline *undone = snapshot_goal_undone(self, reading);
+    if (!undone)
+        return CTL_OK;
+    return ctl_fail(CTL_ERROR,
+                    "%s continues the data that %s had replaced. Either that restore was undone, "
+                    "or a replaced host has woken up: choose one with --timeline [%s]",
+                    reading_timeline(reading, self->timeline), reading_timeline(reading, undone),
+                    PROBLEM_ID("archive-timeline"));
+}
+
 static void warn_of_end(struct reading *reading, const struct archive_span *span)
 {
     (void)fprintf(stderr,
@@ -132,6 +179,8 @@ static int choose_by_time(struct snapshot_goal *self, struct reading *reading,
     if (snapshot_goal_choose_timeline(self, reading, options->timeline))
         return CTL_ERROR;
     const struct archive_timeline *timeline = self->timeline;
+    if (timeline && !options->timeline && refuse_return(self, reading))
+        return CTL_ERROR;
     struct archive_moment moment = {0};
     if (timeline && archive_moment_find(timeline, &reading->archive, self->until_ms, &moment).code)
         return ctl_fail(CTL_ERROR, "%s", reading->archive.failure);
@@ -205,14 +254,16 @@ static int choose_newest(struct snapshot_goal *self, struct reading *reading,
     const struct archive_timeline *timeline = self->timeline;
     if (!timeline)
         return ctl_fail(CTL_ERROR, "there is nothing to restore; see etcd-backup list");
-    if (!options->timeline)
+    if (!options->timeline) {
         name_replaced(reading, timeline);
+        if (refuse_return(self, reading))
+            return CTL_ERROR;
+    }
     const struct archive_span *span = archive_timeline_newest(timeline);
     const struct archive_span *last = &timeline->spans[timeline->span_count - 1];
     if (span != last)
         return refuse_span(reading, timeline, last);
-    /* A cluster that has lost its data is archived like any other. And a replaced host that
-     * wakes up looks like a restore that was undone. */
+    /* A cluster that has lost its data is archived like any other. */
     for (size_t i = 0; i < reading->catalog.count; i++) {
         const struct archive_timeline *other = &reading->catalog.timelines[i];
         const struct archive_span *its = archive_timeline_newest(other);

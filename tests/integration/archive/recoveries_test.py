@@ -49,13 +49,14 @@ class Site:
         wait_for(lambda: self.follower.metric("revision") == self.revision, self.follower.log_text)
         self.moments[moment_between(self.clock.get("clock_ns"))] = self.revision
 
-    def restore(self, snapshot=None):
-        """With a bump. Returns the directory that was set aside."""
+    def restore(self, snapshot=None, bumps=True):
+        """Returns the directory that was set aside."""
         self.member.stop()
         self.restores += 1
         aside = shutil.move(self.member.dir, "%s.%d" % (self.member.dir, self.restores))
+        bump = ["--bump-revision=%d" % (1000 * self.restores), "--mark-compacted"] if bumps else []
         TOOLS.restore(snapshot or self.backup, self.member.dir, self.member.name, self.cluster.initial_cluster(),
-                      self.member.peer_url, "--bump-revision=%d" % (1000 * self.restores), "--mark-compacted")
+                      self.member.peer_url, *bump)
         self.cluster.start()
         return aside
 
@@ -68,18 +69,18 @@ class Site:
     def drill(self):
         return self.archive.run("drill", "--endpoints", self.member.client, "--command-timeout=60s").stderr
 
-    def check(self, *replaced, lower_timeline=None):
-        """A present that lies below another timeline's revision may be a stale host's, so it must be named."""
-        if lower_timeline:
-            said = self.archive.refusal() + self.archive.snapshot("--timeline=%d" % lower_timeline)
-            assert "timeline %d is the newest, but" % lower_timeline in said, said
-        else:
-            said = self.archive.snapshot()
-        assert "revision %d:" % self.revision in said, said
+    def check(self, *replaced, returned_in=None):
+        """A timeline that returns to replaced data may be a stale host's, so it must be named. It has the last moment."""
+        doubt, choice = "continues the data that timeline 2", ["--timeline=%d" % returned_in] if returned_in else []
+        said = (self.archive.refusal() if returned_in else "") + self.archive.snapshot(*choice)
+        assert "revision %d:" % self.revision in said and (doubt in said) == bool(returned_in), said
         assert re.findall(r"use --timeline=(\d+)", said) == list(map(str, replaced)), said
-        for moment, revision in self.moments.items():
-            assert "revision %d:" % revision in self.archive.snapshot("--time", moment)
-        self.archive.run("verify")
+        *earlier, last = self.moments
+        for moment in earlier:
+            assert "revision %d:" % self.moments[moment] in self.archive.snapshot("--time", moment)
+        assert not returned_in or doubt in self.archive.refusal("--time", last)
+        assert "revision %d:" % self.moments[last] in self.archive.snapshot("--time", last, *choice)
+        assert (doubt in self.archive.run("verify").stderr) == bool(returned_in)
         assert "older moment does not" not in self.drill()
 
 
@@ -106,7 +107,20 @@ def undo_with_the_old_directories():
         link.refusals = {}
         absent.wait_for_log("resuming a timeline", '"timeline":3')
         absent.stop()
-        site.check(2, 1, lower_timeline=3)
+        site.check(2, 1, returned_in=3)
+
+
+def a_replaced_host_wakes_up():
+    """Its revision is the highest, because the restore had no bump."""
+    with open_site() as site:
+        aside = site.restore(bumps=False)
+        site.write(2)
+        site.put_back(aside)
+        site.write(3)
+        site.check(2, 1, returned_in=3)
+        site.restore()
+        site.write(4)
+        assert "Timeline 4" in site.archive.snapshot()
 
 
 def undo_with_a_salvage():
@@ -135,7 +149,7 @@ def an_archiver_has_gone_back():
         site.write(1)
         site.follower.stop()
         shutil.move(hidden, site.archive.place + "/timelines")
-        site.check(2, lower_timeline=1)
+        site.check(2, returned_in=1)
 
         shutil.rmtree(site.archive.place + "/root")  # now nothing shows that the second timeline was a restore's
         assert "may both cover" in site.archive.refusal()
@@ -237,6 +251,6 @@ def a_quiet_stranger_is_no_restore():
 
 
 if __name__ == "__main__":
-    leave(run_cases([undo_with_the_old_directories, undo_with_a_salvage, an_archiver_has_gone_back,
-                     the_past_outlives_a_restore, etcd_turns_into_coracle, a_restore_within_a_probe,
-                     a_quiet_stranger_is_no_restore], only=CASES))
+    leave(run_cases([undo_with_the_old_directories, a_replaced_host_wakes_up, undo_with_a_salvage,
+                     an_archiver_has_gone_back, the_past_outlives_a_restore, etcd_turns_into_coracle,
+                     a_restore_within_a_probe, a_quiet_stranger_is_no_restore], only=CASES))

@@ -47,6 +47,7 @@ class Ledger:
     def __init__(self, site):
         self.site, self.moments, self.replaced = site, [], []
         self.history = 0  # counts the steps after which the cluster holds another history
+        self.has_old_directories = False  # a step has put them back
         self.last_nightlies = []  # before each step that went back
 
     def check_file(self, path, wanted, what):
@@ -112,16 +113,28 @@ class Ledger:
         seen = self.site.archiver_metrics()
         assert seen["healthy"] and not any(seen.get(name) for name in ("faults_total", "lost_seconds", "past_drill_failed")), seen
 
+    def snapshot_of_archive(self, *flags, status=0):
+        """Names the timeline if the program asks for that after a return to old directories."""
+        archive = self.site.archive
+        done = archive.run("snapshot", archive.output, *flags, status=None)
+        asked = re.search(r"Error: timeline (\d+) .* continues the data", done.stderr)
+        if asked and self.has_old_directories:
+            named = archive.run("snapshot", archive.output, *flags, "--timeline=" + asked[1])
+            named.stderr = done.stderr + named.stderr
+            return named
+        assert status in (None, done.returncode), done
+        return done
+
     def check_archive(self, went_back):
         site, archive = self.site, self.site.archive
-        done = archive.run("snapshot", archive.output, status=None)
+        done = self.snapshot_of_archive(status=None)
         if done.returncode:
             assert "reaches a higher revision" in done.stderr, done
         else:
             self.check_file(archive.output, site.acknowledged, "the archive's present")
         assert not went_back or "--timeline" in done.stderr, "the replaced timeline is not named: " + done.stderr
         for number, moment in enumerate(self.moments):
-            archive.snapshot("--time=" + moment.time)
+            self.snapshot_of_archive("--time=" + moment.time)
             self.check_file(archive.output, moment.contents, "the archive's moment %d" % number)
         archive.run("verify")
         site.run("etcd-backup", "drill", archive.place, "--wait=60s")

@@ -93,7 +93,8 @@ def bump(scene):
 def pitr(scene):
     archive = scene.site.archive
     set_all_aside(scene)
-    advice = re.search(r"--bump-revision \d+ --mark-compacted", archive.snapshot("--time=" + scene.moment.time))[0]
+    done = scene.ledger.snapshot_of_archive("--time=" + scene.moment.time)
+    advice = re.search(r"--bump-revision \d+ --mark-compacted", done.stdout + done.stderr)[0]
     restore_all(scene, archive.output, scene.moment.contents, *advice.split())
     assert int(scene.host.header()["revision"]) > scene.site.highest_revision, advice + " is too small"
 
@@ -154,7 +155,7 @@ def undelete(scene):
     revision = delete()
     site.until(scene.ledger.archive_is_current)
     site.run("etcdctl", "compact", revision, "--physical")
-    site.archive.snapshot("--time=" + before)
+    scene.ledger.snapshot_of_archive("--time=" + before)
     site.run("etcdctl", "undelete", "/app/", "--prefix", "--from", site.archive.output, "--apply")
 
 
@@ -301,6 +302,7 @@ def revert_all_to(scene, state):
         host.move_to(image.peer_url)
         host.flags = list(image.flags)
     scene.ledger.go_back(state.contents)
+    scene.ledger.has_old_directories = True
     scene.site.start_all()
 
 
