@@ -260,7 +260,7 @@ static err find_timeline(struct follow_resume *self, const struct link_probe *pr
         starts.count = 0;
     }
     TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive,
-                          probe->cluster_id));
+                          probe->history_id));
     follow_set_identity(self->follow, self->archive.identity);
     TRY(archive_timelines(&self->archive, &starts));
     TRY(check_encryption(self, &starts));

@@ -5,6 +5,7 @@
 The case ceph runs only if it is named.
 """
 import random
+import shutil
 import sys
 from pathlib import Path
 
@@ -13,6 +14,7 @@ from harness.archives import Archive, History, check_restore
 from harness.ceph import Ceph
 from harness.client import Client
 from harness.cluster import Cluster
+from harness.origins import wait_one_history
 from harness.programs import run
 from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
@@ -51,6 +53,7 @@ def late_and_old_listings(cluster):
 
 
 def start_together(archive, cluster, count):
+    wait_one_history(cluster.members)
     history = History(cluster.members, random.Random(2))
     followers = [archive.follow(cluster.endpoints(), ALERT, "--state-dir=%s/state%d" % (archive.scratch, number))
                  for number in range(count)]
@@ -80,12 +83,34 @@ def ignored_conditions(cluster):
     known, = Path(archive.scratch).glob("state0/archive-*")
     known.write_text("%016x\n" % 7)  # an archiver of an earlier release has lost that race
     start_together(archive, cluster, 1)
-    known.write_text("%016x\n" % 7)  # the bucket has been emptied, and given to another cluster
-    with Cluster(ETCD) as retired:
-        follower = archive.follow(retired.endpoints(), "--state-dir=%s" % known.parent)
+
+
+def a_retired_site_returns(_):
+    """Its bucket has been emptied, and given to a cluster with the same settings, and so with the same ID."""
+    mock = s3.Mock()
+    archive = Archive(BACKUP, "s3://backups", mock.settings)
+    with Cluster(ETCD) as site:
+        member, state = site.members[0], "--state-dir=%s/state0" % archive.scratch
+        start_together(archive, site, 1)
+        member.stop()
+        retired = shutil.move(member.dir, member.dir + ".retired")
+        with mock.lock:
+            mock.objects.clear()
+        site.start()
+        wait_one_history([member])
+        successor = archive.follow(site.endpoints())
+        successor.wait_healthy()
+        successor.stop()
+
+        member.stop()
+        shutil.rmtree(member.dir)
+        shutil.move(retired, member.dir)
+        site.start()
+        written = names(mock, "")
+        follower = archive.follow(site.endpoints(), state)
         follower.wait_for_log("does not hold the archive that this host has written")
         follower.kill()
-    assert not names(mock, "timelines/0002")
+        assert names(mock, "") == written
 
 
 def ceph(cluster):
@@ -113,7 +138,8 @@ def ceph(cluster):
 
 def main():
     with Cluster(ETCD) as cluster:
-        run_cases([late_and_old_listings, ignored_conditions] + [ceph] * bool(CASES), cluster, only=CASES)
+        cases = [late_and_old_listings, ignored_conditions, a_retired_site_returns]
+        run_cases(cases + [ceph] * bool(CASES), cluster, only=CASES)
 
 
 if __name__ == "__main__":
