@@ -31,7 +31,8 @@ struct file {
 struct files {
     struct file *items; /* the last name first */
     size_t count;
-    err listed; /* after a failure, there may be more */
+    err listed;             /* after a failure, there may be more */
+    const char *unreadable; /* the file that has failed; NULL: the folder */
 };
 
 /* The plain files whose names are this host's between two patterns of fnmatch. */
@@ -57,10 +58,13 @@ static struct files find_files(const struct nightly *self, const char *before, c
             continue;
         const char *path = arena_printf(arena, "%s/%s", self->dir, name);
         struct stat status;
-        if (lstat(path, &status) != 0)
-            found.listed = errno == ENOENT ? found.listed : err_from_errno(errno);
-        else if (S_ISREG(status.st_mode))
-            found.items[found.count++] = (struct file){path, status.st_mtime};
+        if (lstat(path, &status) == 0) {
+            if (S_ISREG(status.st_mode))
+                found.items[found.count++] = (struct file){path, status.st_mtime};
+        } else if (errno != ENOENT) {
+            found.listed = err_from_errno(errno);
+            found.unreadable = path;
+        }
     }
     return found;
 }
@@ -72,6 +76,8 @@ static struct files find_snapshots(const struct nightly *self)
 
 static bool is_complete(const struct nightly *self, struct files files)
 {
+    if (files.unreadable)
+        return backup_say(false, "cannot read %s: %s", files.unreadable, err_text(files.listed));
     return err_ok(files.listed) ||
            backup_say(false, "cannot list %s: %s", self->dir, err_text(files.listed));
 }

@@ -267,7 +267,7 @@ def a_damaged_inode_stops_no_copy(member):
             site.settings |= {"BACKUP_DIR": folder, "BACKUP_COPY_TO": site.disk, "BACKUP_KEEP": 2}
             site.now += 200 * DAY_S  # so that no file is young
             for _ in range(3):
-                assert "cannot list" in site.night(status=1).stderr
+                assert "cannot read %s" % (folder / damaged.name) in site.night(status=1).stderr
             assert len(site.files()) == len(set(os.listdir(folder)) - {damaged.name, "lost+found"}) == 2
         finally:
             run("umount", "--lazy", folder)
