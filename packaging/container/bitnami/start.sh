@@ -41,7 +41,8 @@ read_files() {
         local file=${name}_FILE value
         [[ ${!file-} ]] || continue
         value=$(cat -- "${!file}") || value=
-        if [[ $name != ETCD_ROOT_PASSWORD ]]; then # clients may read the same file, so a password stays as it is
+        # Clients may read the password from the same file, and each byte of the token decides the members' IDs.
+        if [[ $name != ETCD_@(ROOT_PASSWORD|INITIAL_CLUSTER_TOKEN) ]]; then
             [[ ! $value =~ ^($utf16) ]] || refuse "$file names a file in UTF-16; save it as UTF-8"
             [[ ! $value =~ ^($unseen)+ ]] || value=${value#"${BASH_REMATCH[0]}"}
             [[ ! $value =~ ($unseen)+$ ]] || value=${value%"${BASH_REMATCH[0]}"}

@@ -144,6 +144,8 @@ def files_as_people_save_them():
             done = read("ETCD_ROOT_PASSWORD", text.encode() + b"\n")
             assert done.stdout == text + "\n" and "voilà" not in done.stderr, done
             assert ("part of the value" in done.stderr) == (text != "voilà"), done
+        done = read("ETCD_INITIAL_CLUSTER_TOKEN", b"token \n")
+        assert done.stdout == "token \n" and "part of the value" in done.stderr, done
         box.path(SETTINGS).touch()
         assert "is empty" in box.run([*START, "--version"], OPEN).stderr
         box.path(SETTINGS).unlink()
