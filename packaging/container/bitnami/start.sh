@@ -6,6 +6,7 @@ bin=/usr/local/bin
 data=/bitnami/etcd/data
 early_data=/opt/bitnami/etcd/data # the default of their early releases
 settings=/opt/bitnami/etcd/conf/etcd.yaml
+command_line="$0 $*"
 
 say() { echo "coracle: $*" >&2; }
 refuse() { say "cannot start: $* (docs/deploying/docker.md)" && exit 1; }
@@ -55,8 +56,14 @@ read_files() {
     done
 }
 
+# A configuration file overrides the variables, even if it names no data directory.
+is_data_dir_chosen() {
+    [[ ${ETCD_DATA_DIR-}${ETCD_CONFIG_FILE-} || $command_line =~ \ --?(config-file|data-dir) ]] ||
+        [[ -f $settings && $command_line = */run.sh* ]]
+}
+
 find_early_data() {
-    [[ ! ${ETCD_DATA_DIR-} ]] || return 0
+    ! is_data_dir_chosen || return 0
     if exists $early_data/member || { [[ -w $early_data ]] && grep -q " $early_data " /proc/mounts; }; then
         export ETCD_DATA_DIR=$early_data
     fi

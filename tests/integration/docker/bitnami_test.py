@@ -102,6 +102,15 @@ def a_member_with_data_runs_beside_a_closed_folder():
             with box.serving(START, OPEN | {"ETCD_DATA_DIR": named}):
                 assert ctl("get", "key") == "key\nvalue\n"
             assert "cannot look into " + closed in box.path("log").read_text()
+    with Container() as box:
+        run("install", "-d", "-m775", box.path("/own"))
+        run("install", "-d", "-m700", box.path("/opt/bitnami/etcd/data"))
+        box.path(SETTINGS).write_text("data-dir: /own\n")
+        for number, words in enumerate((START, ["/entrypoint.sh", "/etcd", "--config-file", SETTINGS],
+                                        ["/etcd", "--data-dir=/own"])):
+            with box.serving(words, OPEN):
+                ctl("put", str(number), "value")
+                assert ctl("get", "0") == "0\nvalue\n"
 
 
 def the_doctor_sees_the_members_settings():
