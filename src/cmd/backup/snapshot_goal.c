@@ -126,9 +126,12 @@ const struct archive_timeline *snapshot_goal_undone(const struct snapshot_goal *
     while (other > catalog->timelines) {
         if (!(--other)->span_count)
             continue;
-        if (owners_differ(reading_owner(reading, other), own))
+        /* A history ID that is not known, as with etcd, differs from none. */
+        const struct archive_root_row earlier = reading_owner(reading, other);
+        if (owners_differ(earlier, own))
             between = between ? between : other;
-        else if (between && begins_after(reading, self->timeline, other))
+        else if (between && owners_differ(earlier, reading_owner(reading, between)) &&
+                 begins_after(reading, self->timeline, other))
             return between;
     }
     return NULL;

@@ -28,13 +28,13 @@ TOOLS = Tools(ETCD, CTL, UTL)
 class Site:
     """One member and its archiver. `moments` has the revision at each time that must stay restorable."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, endpoint=None):
         self.cluster, self.member, self.archive = cluster, cluster.members[0], Archive(BACKUP)
         self.clock = Orders(os.path.join(self.archive.scratch, "orders"), LIBRARY, "/target")
         self.archive.environment |= self.clock.environment
         self.moments, self.restores, self.revision = {}, 0, 0
         self.backup = TOOLS.save(self.member, self.member.dir + ".db")
-        self.follower = self.follow()
+        self.follower = self.follow(endpoint)
         self.write(1)
 
     def follow(self, endpoint=None):
@@ -224,6 +224,22 @@ def etcd_turns_into_coracle():
         site.follower.set_clock(site.clock, DAY_NS)
 
 
+def restores_follow_a_time_as_etcd():
+    """The first timeline has no history ID, which does not make the third a return to it."""
+    with Cluster(ETCD) as cluster:
+        link = Relay(cluster.members[0])
+        link.refusals = {"/History": grpc.StatusCode.UNIMPLEMENTED}
+        site = Site(cluster, link.address)
+        site.follower.stop()
+        site.restore()
+        site.follower = site.follow()
+        site.write(2)
+        site.restore()
+        site.write(3)
+        assert "Timeline 3" in site.archive.snapshot()
+        site.follower.stop()
+
+
 def a_restore_within_a_probe():
     """The old revision must not begin a timeline of the new history."""
     with open_site() as site:
@@ -253,4 +269,5 @@ def a_quiet_stranger_is_no_restore():
 if __name__ == "__main__":
     leave(run_cases([undo_with_the_old_directories, a_replaced_host_wakes_up, undo_with_a_salvage,
                      an_archiver_has_gone_back, the_past_outlives_a_restore, etcd_turns_into_coracle,
-                     a_restore_within_a_probe, a_quiet_stranger_is_no_restore], only=CASES))
+                     restores_follow_a_time_as_etcd, a_restore_within_a_probe, a_quiet_stranger_is_no_restore],
+                    only=CASES))
