@@ -157,13 +157,13 @@ err archive_root_store(struct archive_root *self, struct archive *archive)
     return OK;
 }
 
-err archive_root_open(struct archive_root *self, struct archive *archive, uint64_t history_id)
+err archive_root_open(struct archive_root *self, struct archive *archive, uint64_t bucket_id)
 {
     TRY(archive_confirm(archive));
     TRY(archive_root_load(self, archive));
     if (!self->identity.id && !archive->identity.id) {
         bool is_bucket = objects_place_is_url(objects_place(archive->objects));
-        self->identity.id = (is_bucket && history_id ? history_id : seed_new()) | 1;
+        self->identity.id = (is_bucket && bucket_id ? bucket_id : seed_new()) | 1;
         err e = archive_root_store(self, archive);
         TRY(err_is(e, ERR_EXISTS) ? archive_root_load(self, archive) : e);
     }

@@ -32,19 +32,11 @@ static uint64_t number_of(struct bytes known)
     return err_ok(number_read_unsigned(text, 16, &number)) ? number : 0;
 }
 
-static bool has_history(const struct archive_root *root, uint64_t history_id)
-{
-    for (size_t i = 0; history_id && i < root->count; i++)
-        if (root->rows[i].history_id == history_id)
-            return true;
-    return false;
-}
-
 err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive,
-                      uint64_t history_id)
+                      uint64_t bucket_id)
 {
     if (!*state_dir || archive->identity.id)
-        return archive_root_open(root, archive, history_id);
+        return archive_root_open(root, archive, bucket_id);
     const char *place = objects_place(archive->objects);
     char name[TEXT_BYTES], id[TEXT_BYTES];
     AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
@@ -57,20 +49,17 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
         TRY(archive_root_load(root, archive));
         if (!root->identity.id && objects_place_is_url(place)) { /* it has expired */
             archive->identity = (struct archive_identity){number_of(buf_bytes(&known)), 1};
-            return archive_root_open(root, archive, history_id);
+            return archive_root_open(root, archive, bucket_id);
         }
-        bool differs = !bytes_equal(buf_bytes(&known), text_of(root->identity.id, id));
-        if (differs && !(objects_place_is_url(place) && has_history(root, history_id)))
+        if (!bytes_equal(buf_bytes(&known), text_of(root->identity.id, id)))
             return archive_fail(archive, ERR_UNREACHABLE,
                                 "%s does not hold the archive that this host has written: mount "
                                 "it, or remove %s/%s to use what is there now",
                                 place, objects_place(state), name);
-        if (differs && err_ok(objects_delete(state, name)))
-            (void)err_ok(objects_put(state, name, bytes_str(id)));
         archive->identity = root->identity;
         return OK;
     }
-    TRY(archive_root_open(root, archive, history_id));
+    TRY(archive_root_open(root, archive, bucket_id));
     if (err_is(e, ERR_NOT_FOUND))
         e = objects_put(state, name, text_of(root->identity.id, id));
     if (e.code && !err_is(e, ERR_EXISTS))

@@ -11,6 +11,6 @@
 /* As archive_root_open, and remembers the ID. A `state_dir` of "" remembers nothing. If the state
  * folder fails, that is only logged, because it must not stop the backup.
  * Fails also: ERR_UNREACHABLE if the place no longer holds the remembered archive. A bucket cannot
- * be unmounted, so it may also be empty, or hold another archive of this history. */
+ * be unmounted, so there the remembered ID replaces an expired root record. */
 MUST err follow_known_open(const char *state_dir, struct archive_root *root,
-                           struct archive *archive, uint64_t history_id);
+                           struct archive *archive, uint64_t bucket_id);

@@ -259,8 +259,9 @@ static err find_timeline(struct follow_resume *self, const struct link_probe *pr
             return refuse_new_timeline(self);
         starts.count = 0;
     }
-    TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive,
-                          probe->history_id));
+    /* Archivers that start together agree on this. A copy of the disks has a later term. */
+    uint64_t bucket_id = probe->history_id ? probe->history_id + 2 * probe->term : 0;
+    TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive, bucket_id));
     follow_set_identity(self->follow, self->archive.identity);
     TRY(archive_timelines(&self->archive, &starts));
     TRY(check_encryption(self, &starts));

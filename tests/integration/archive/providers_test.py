@@ -7,7 +7,6 @@ The case ceph runs only if it is named.
 import random
 import shutil
 import sys
-from pathlib import Path
 
 from harness import s3
 from harness.archives import Archive, History, check_restore
@@ -80,13 +79,10 @@ def ignored_conditions(cluster):
     mock.heeds_conditions, mock.fault = False, hold
     archive = Archive(BACKUP, "s3://backups", mock.settings)
     start_together(archive, cluster, 2)
-    known, = Path(archive.scratch).glob("state0/archive-*")
-    known.write_text("%016x\n" % 7)  # an archiver of an earlier release has lost that race
-    start_together(archive, cluster, 1)
+    start_together(archive, cluster, 2)  # each has remembered the ID that won
 
 
-def a_retired_site_returns(_):
-    """Its bucket has been emptied, and given to a cluster with the same settings, and so with the same ID."""
+def retire_and_return(successor_is_a_copy):
     mock = s3.Mock()
     archive = Archive(BACKUP, "s3://backups", mock.settings)
     with Cluster(ETCD) as site:
@@ -94,6 +90,8 @@ def a_retired_site_returns(_):
         start_together(archive, site, 1)
         member.stop()
         retired = shutil.move(member.dir, member.dir + ".retired")
+        if successor_is_a_copy:
+            shutil.copytree(retired, member.dir)
         with mock.lock:
             mock.objects.clear()
         site.start()
@@ -111,6 +109,12 @@ def a_retired_site_returns(_):
         follower.wait_for_log("does not hold the archive that this host has written")
         follower.kill()
         assert names(mock, "") == written
+
+
+def a_retired_site_returns(_):
+    """Its bucket has been emptied, and given to a cluster with the same settings, and so with the same ID."""
+    retire_and_return(successor_is_a_copy=False)
+    retire_and_return(successor_is_a_copy=True)
 
 
 def ceph(cluster):
