@@ -226,7 +226,7 @@ def etcd_turns_into_coracle():
 
 def restores_follow_a_time_as_etcd():
     """The first timeline has no history ID, which does not make the third a return to it."""
-    with Cluster(ETCD) as cluster:
+    with Cluster(ETCD, token="restored") as cluster:  # so that the restores keep the cluster ID
         link = Relay(cluster.members[0])
         link.refusals = {"/History": grpc.StatusCode.UNIMPLEMENTED}
         site = Site(cluster, link.address)
