@@ -88,11 +88,13 @@ def upgrade_patroni(host):
     host.sh("systemctl start patroni")
 
 
+def patronis_log(host):
+    return host.sh("journalctl -u patroni -o cat --no-pager -q")
+
+
 def keep_leading(host):
-    def log():
-        return host.sh("journalctl -u patroni -o cat --no-pager -q")
-    wanted = log().count(LEADS) + 3
-    wait_for(lambda: log().count(LEADS) >= wanted, lambda: log()[-4000:], 240)
+    wanted = patronis_log(host).count(LEADS) + 3
+    wait_for(lambda: patronis_log(host).count(LEADS) >= wanted, lambda: patronis_log(host)[-4000:], 240)
 
 
 def sql(host, statement):
@@ -108,7 +110,8 @@ def migrate(members, database, package):
         assert "Upgrade Patroni first" in said and "Coracle" in host.sh("/proc/%d/exe --version" % host.main_pid()), said
         host.sh("etcdctl member can-stop %s --wait-timeout=2m" % following.name, **ROOT)
         keep_leading(database)
-    assert sql(database, "select pg_postmaster_start_time()") == started
+        assert sql(database, "select pg_postmaster_start_time()") == started, "\n".join(
+            [patronis_log(database), *(member.sh("journalctl -u etcd -o cat --no-pager -q -n 100") for member in members)])
 
 
 def main(work):
