@@ -52,12 +52,6 @@ static int choose_by_revision(struct snapshot_goal *self, struct reading *readin
                                                   : refuse_span(reading, self->timeline, found);
 }
 
-static bool owners_differ(struct archive_root_row one, struct archive_root_row other)
-{
-    return one.cluster_id != other.cluster_id ||
-           archive_histories_differ(one.history_id, other.history_id);
-}
-
 /* The last timeline before this one that is of another cluster or history; NULL. One that its own
  * follower has left for this one does not count. With counts_copies, any of the same history
  * does: after copied or reverted disks, either may be the original's. */
@@ -67,7 +61,7 @@ other_cluster(struct reading *reading, const struct archive_timeline *timeline, 
     struct archive_root_row own = reading_owner(reading, timeline);
     while (timeline > reading->catalog.timelines) {
         const struct archive_root_row earlier = reading_owner(reading, --timeline);
-        bool differs = owners_differ(earlier, own);
+        bool differs = archive_owners_differ(earlier, own);
         bool is_copy =
             counts_copies && !differs && own.history_id && earlier.history_id == own.history_id;
         if (!is_copy && (!differs || earlier.timeline == own.predecessor))
@@ -128,9 +122,9 @@ const struct archive_timeline *snapshot_goal_undone(const struct snapshot_goal *
             continue;
         /* A history ID that is not known, as with etcd, differs from none. */
         const struct archive_root_row earlier = reading_owner(reading, other);
-        if (owners_differ(earlier, own))
+        if (archive_owners_differ(earlier, own))
             between = between ? between : other;
-        else if (between && owners_differ(earlier, reading_owner(reading, between)) &&
+        else if (between && archive_owners_differ(earlier, reading_owner(reading, between)) &&
                  begins_after(reading, self->timeline, other))
             return between;
     }

@@ -29,6 +29,13 @@ static inline bool archive_histories_differ(uint64_t a_id, uint64_t b_id)
     return a_id && b_id && a_id != b_id;
 }
 
+/* Whether two timelines are known to be of different clusters or histories. */
+static inline bool archive_owners_differ(struct archive_root_row one, struct archive_root_row other)
+{
+    return one.cluster_id != other.cluster_id ||
+           archive_histories_differ(one.history_id, other.history_id);
+}
+
 /* Begins as all zero. */
 struct archive_root {
     struct archive_identity identity;

@@ -7,9 +7,7 @@ static bool ids_differ(const struct archive_root *root, uint32_t one, uint32_t o
 {
     const struct archive_root_row *a = archive_root_row_of(root, one);
     const struct archive_root_row *b = archive_root_row_of(root, other);
-    return a && b &&
-           (a->cluster_id != b->cluster_id ||
-            archive_histories_differ(a->history_id, b->history_id));
+    return a && b && archive_owners_differ(*a, *b);
 }
 
 struct first_write {
