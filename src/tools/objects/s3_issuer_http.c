@@ -119,7 +119,7 @@ err s3_issue_by_container(struct s3_issue *self, const struct s3_container *cont
 
 static err judge_sts(struct s3_issue *self, const struct answer *answer)
 {
-    struct s3_document document = {.code = ""};
+    struct s3_document document = s3_document_empty;
     bool is_xml =
         err_ok(s3_document_read(bytes_of(answer->body, answer->len), self->arena, &document));
     if (answer->status == 200 && is_xml &&

@@ -332,16 +332,21 @@ static void attempt_done(struct attempt *self)
     secret_arena_done(&self->arena);
 }
 
+static void clear_answer(struct s3_request *request)
+{
+    request->status = 0;
+    request->was_silent = false;
+    request->etag = request->put_id = "";
+    request->document = s3_document_empty;
+}
+
 static err attempt_run(struct attempt *self)
 {
     struct s3_request *request = self->transfer->request;
     struct s3_message message = request->message;
     arena_init(&self->arena, 0);
     buf_init(&self->answer, ANSWER_BYTES_MAX);
-    request->status = 0;
-    request->was_silent = false;
-    request->etag = request->put_id = "";
-    request->document = (struct s3_document){.root = "", .code = "", .message = ""};
+    clear_answer(request);
     TRY(sign(self, &message));
     configure(self, &message);
     self->silence_max_ms = silence_max_ms(self->transfer);
@@ -369,6 +374,7 @@ static err repeat(struct s3_request *self, struct s3_client *client)
 {
     struct transfer transfer = {.client = client, .request = self};
     uint64_t since_ms = clock_mono_ms(), pause_ms = PAUSE_FIRST_MS;
+    clear_answer(self); /* a stop may come before the first attempt */
     for (unsigned attempts = 1; !must_stop(&transfer); attempts++) {
         uint64_t taken_bytes = transfer.taken_bytes;
         AUTO(attempt_done) struct attempt attempt = {.transfer = &transfer};

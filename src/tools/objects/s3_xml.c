@@ -30,6 +30,9 @@ static bool is(const char *name, const char *wanted)
     return strcmp(name, wanted) == 0;
 }
 
+const struct s3_document s3_document_empty = {
+    .root = "", .code = "", .message = "", .upload_id = "", .next_token = "", .next_marker = ""};
+
 static void stop(struct reader *self)
 {
     XML_StopParser(self->parser, XML_FALSE);
@@ -176,12 +179,7 @@ err s3_document_read(struct bytes xml, struct arena *arena, struct s3_document *
     struct reader self = {
         .parser = XML_ParserCreate(NULL),
         .arena = arena,
-        .document = {.root = "",
-                     .code = "",
-                     .message = "",
-                     .upload_id = "",
-                     .next_token = "",
-                     .next_marker = ""},
+        .document = s3_document_empty,
     };
     CHECK(self.parser);
     buf_init(&self.text, TEXT_BYTES_MAX);

@@ -104,6 +104,17 @@ def silence():
     assert closed in place.having(0.1, AWS_ENDPOINT_URL="http://" + closed).refuses("ERR_UNREACHABLE", "get", "a")
 
 
+def a_stop_between_requests():
+    mock, place = begin()
+    for content in LARGE[:2 << 20], LARGE:
+        process = place.start("put", "a")
+        process.stdin.write(content)  # more than a pipe holds, so the program has set its handler
+        process.terminate()
+        failure = process.communicate(timeout=PATIENCE_S)[1]
+        assert process.returncode == 1 and failure.startswith(b"ERR_CANCELED"), (process.returncode, failure)
+        assert not mock.objects
+
+
 def slow_listings():
     """Two silent attempts use up the patience of any other request."""
     mock, place = begin()
@@ -222,4 +233,5 @@ def profiles():
 
 if __name__ == "__main__":
     run_cases([contract, passing_failures, lost_answers, silence, slow_listings, lasting_failures, no_conditions, tls_and_encryption,
-               batches, profiles, old_listings, a_conflict_ends_an_upload, a_hung_server_gets_no_more_time], at_once=3)
+               batches, profiles, old_listings, a_conflict_ends_an_upload, a_hung_server_gets_no_more_time,
+               a_stop_between_requests], at_once=3)
