@@ -59,7 +59,7 @@ read_files() {
 # A configuration file overrides the variables, even if it names no data directory.
 is_data_dir_chosen() {
     [[ ${ETCD_DATA_DIR-}${ETCD_CONFIG_FILE-} || $command_line =~ \ --?(config-file|data-dir) ]] ||
-        [[ -f $settings && $command_line = */run.sh* ]]
+        [[ -f $settings && $command_line = */@(run.sh|etcd doctor)* ]]
 }
 
 find_early_data() {

@@ -111,6 +111,8 @@ def a_member_with_data_runs_beside_a_closed_folder():
             with box.serving(words, OPEN):
                 ctl("put", str(number), "value")
                 assert ctl("get", "0") == "0\nvalue\n"
+        doctor = box.run(["/etcd", "doctor", "--write-out=json"], OPEN, status=None)
+        assert doctor.stdout and "cannot look into" not in doctor.stderr, doctor.stderr
 
 
 def the_doctor_sees_the_members_settings():
