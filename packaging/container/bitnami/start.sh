@@ -58,12 +58,14 @@ read_files() {
 
 # A configuration file overrides the variables, even if it names no data directory.
 is_data_dir_chosen() {
-    [[ ${ETCD_DATA_DIR-}${ETCD_CONFIG_FILE-} || $command_line =~ \ --?(config-file|data-dir) ]] ||
+    [[ ${ETCD_CONFIG_FILE-} || $command_line =~ \ --?(config-file|data-dir) ]] ||
         [[ -f $settings && $command_line = */@(run.sh|etcd doctor)* ]]
 }
 
 find_early_data() {
-    ! is_data_dir_chosen || return 0
+    [[ ! ${ETCD_DATA_DIR-} ]] || return 0
+    # The flag may be another program's, so it excuses only a closed folder.
+    [[ -x $early_data ]] || ! is_data_dir_chosen || return 0
     if exists $early_data/member || { [[ -w $early_data ]] && grep -q " $early_data " /proc/mounts; }; then
         export ETCD_DATA_DIR=$early_data
     fi

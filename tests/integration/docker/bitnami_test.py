@@ -115,6 +115,21 @@ def a_member_with_data_runs_beside_a_closed_folder():
         assert doctor.stdout and "cannot look into" not in doctor.stderr, doctor.stderr
 
 
+def early_data_is_found_beside_a_flag_or_file():
+    early = "/opt/bitnami/etcd/data"
+    with Container() as box:
+        run("install", "-d", "-m775", box.path(early))
+        with box.serving(START, OPEN | {"ETCD_DATA_DIR": early}):
+            ctl("put", "key", "value")
+        for start in "/run.sh", "/etcd":
+            script = f"/usr/local/bin/etcdutl defrag --data-dir {early}; exec {start}"
+            with box.serving(["/entrypoint.sh", "sh", "-c", script], OPEN):
+                assert ctl("get", "key") == "key\nvalue\n"
+        box.path(SETTINGS).write_text(f"data-dir: {early}\n")
+        with box.serving(START, OPEN | {"ETCD_START_FROM_SNAPSHOT": "yes"}):
+            assert ctl("get", "key") == "key\nvalue\n"
+
+
 def the_doctor_sees_the_members_settings():
     with Container() as box, box.serving(START, OPEN):
         said = box.run(["/etcd", "doctor", "--write-out=json"], OPEN | {"ETCD_NAME": "default"}, status=None).stdout
@@ -193,5 +208,5 @@ if __name__ == "__main__":
     own_network.enter()
     Path("/etc/hosts").chmod(0o644)  # the test's own file
     run_cases([a_closed_folder_is_not_empty, the_doctor_sees_the_members_settings, etcd_starts_after_a_member_that_was_root,
-               a_member_with_data_runs_beside_a_closed_folder, files_as_people_save_them, moves_within_their_chart],
-              only=sys.argv[2:])
+               a_member_with_data_runs_beside_a_closed_folder, files_as_people_save_them, moves_within_their_chart,
+               early_data_is_found_beside_a_flag_or_file], only=sys.argv[2:])
