@@ -37,8 +37,9 @@ process_tests += [
   ['archive-takeover', 'release', [files('takeover_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-copies', 'ordinary', [files('copies_test.py'), archive_programs], {'fronts': 0}],
   ['archive-bucket-mock', 'ordinary', [files('bucket_test.py'), archive_programs, 'mock'], {'fronts': 0}],
-  ['archive-providers', 'ordinary', [files('providers_test.py'), archive_programs], {'fronts': 0}],
-  ['archive-providers-ceph', 'release', [files('providers_test.py'), archive_programs, 'ceph'], {'timeout': 900}],
+  ['archive-providers', 'ordinary', [files('providers_test.py'), archive_programs, clock_shift], {'fronts': 0}],
+  ['archive-providers-ceph', 'release', [files('providers_test.py'), archive_programs, clock_shift, 'ceph'],
+    {'timeout': 900}],
   ['archive-keys', 'ordinary', [files('keys_test.py'), archive_programs], {'fronts': 0}],
   ['archive-bucket-seaweed', 'release', [files('bucket_test.py'), archive_programs, 'seaweed']],
 ]

@@ -1,17 +1,19 @@
 """Archives in storage that is only nearly S3.
 
-    providers_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP [CASE...]
+    providers_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP CLOCK_LIBRARY [CASE...]
 
 The case ceph runs only if it is named.
 """
 import random
 import shutil
 import sys
+import time
 
 from harness import s3
 from harness.archives import Archive, History, check_restore
 from harness.ceph import Ceph
 from harness.client import Client
+from harness.clock import Clock
 from harness.cluster import Cluster
 from harness.origins import wait_one_history
 from harness.programs import run
@@ -19,9 +21,10 @@ from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
-ETCD, CTL, UTL, BACKUP, *CASES = sys.argv[1:]
+ETCD, CTL, UTL, BACKUP, CLOCK_LIBRARY, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
 ALERT = "--check-interval=200ms"
+ID_PERIOD_NS = 600 * 10**9
 
 
 def names(mock, folder):
@@ -51,6 +54,14 @@ def late_and_old_listings(cluster):
     assert "lacks the object" in archive.run("verify", status=1).stderr
 
 
+def begin_period(archive):
+    """The archive's programs get a clock at the start of the ten minutes that decide a new archive's ID."""
+    clock = Clock(archive.scratch + "/clock", CLOCK_LIBRARY)
+    clock.shift_ns = -(time.time_ns() % ID_PERIOD_NS)
+    archive.environment = archive.environment | clock.environment
+    return clock
+
+
 def start_together(archive, cluster, count):
     wait_one_history(cluster.members)
     history = History(cluster.members, random.Random(2))
@@ -78,20 +89,29 @@ def ignored_conditions(cluster):
     mock, held = s3.Mock(), set()
     mock.heeds_conditions, mock.fault = False, hold
     archive = Archive(BACKUP, "s3://backups", mock.settings)
+    begin_period(archive)
     start_together(archive, cluster, 2)
     start_together(archive, cluster, 2)  # each has remembered the ID that won
 
 
-def retire_and_return(successor_is_a_copy):
+def retire_and_return(successor_disk):
     mock = s3.Mock()
     archive = Archive(BACKUP, "s3://backups", mock.settings)
     with Cluster(ETCD) as site:
         member, state = site.members[0], "--state-dir=%s/state0" % archive.scratch
+        wait_one_history([member])
+        member.stop()
+        early = shutil.copytree(member.dir, member.dir + ".early")
+        site.start()
+        clock = begin_period(archive)
         start_together(archive, site, 1)
         member.stop()
         retired = shutil.move(member.dir, member.dir + ".retired")
-        if successor_is_a_copy:
+        if successor_disk == "late copy":
             shutil.copytree(retired, member.dir)
+        elif successor_disk == "early copy":  # it starts into the same term as the retired site did
+            shutil.move(early, member.dir)
+            clock.shift_ns += ID_PERIOD_NS
         with mock.lock:
             mock.objects.clear()
         site.start()
@@ -113,8 +133,8 @@ def retire_and_return(successor_is_a_copy):
 
 def a_retired_site_returns(_):
     """Its bucket has been emptied, and given to a cluster with the same settings, and so with the same ID."""
-    retire_and_return(successor_is_a_copy=False)
-    retire_and_return(successor_is_a_copy=True)
+    for successor_disk in "new", "late copy", "early copy":
+        retire_and_return(successor_disk)
 
 
 def ceph(cluster):
@@ -122,7 +142,9 @@ def ceph(cluster):
     s3.set_manuals_lifecycle(server.host)
     for number in range(3):
         archive = Archive(BACKUP, "s3://backups/archive/site %d" % number, server.settings)
+        clock = begin_period(archive)
         history = start_together(archive, cluster, 3)
+        clock.shift_ns = 0
     follower = archive.follow(cluster.endpoints(), "--base-interval=1s", "--keep=1ms")
     wait_for(lambda: archive.spans()[0][2] == history.revision and follower.log_lines("pruned"), follower.log_text)
     follower.stop()
