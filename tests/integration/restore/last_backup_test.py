@@ -93,7 +93,7 @@ def two_wrong_restores_in_a_day():
         between = site.back_up()
         site.restore(oldest, bump=10**7)
         closing = site.back_up(writes=0)
-        assert "ok: %s," % site.newest in site.run("--check")
+        assert site.run("--check").startswith("ok: %s, revision " % site.newest)
         site.keeps_for_the_retention(good, between, closing)
         assert len(bucket.objects) == KEEP
 
