@@ -57,7 +57,7 @@ def builds_of(test: Test, options: argparse.Namespace) -> Set[str]:
     if not test.tiers() & RUNS[options.run].tiers:
         # Some faults show only in code that is optimised as users run it.
         repeats = options.run in ("release", "patch") and test.suites & {"unit", "transcripts"}
-        return {"plain"} - test.builds() if repeats else set()
+        return {"plain"} - test.builds() if repeats and test.tiers() <= FULL_TIERS else set()
     if options.soak and not fnmatch.fnmatchcase(test.name, options.soak[0]):
         return set()
     if options.soak and "fuzz" in test.suites:

@@ -26,7 +26,7 @@ process_tests += [
   ['archive-troubles-etcd', 'release', [files('troubles_test.py'), archive_programs, disk_fault, '--etcd', '3.7',
     '--seeds', '4'], long_plain_run],
   ['archive-history', 'essential', [files('history_test.py'), archive_programs, '--revisions=100', '--restores=2']],
-  ['archive-history-long', 'release', [files('history_test.py'), archive_programs], long_plain_run],
+  ['archive-history-long', 'search', [files('history_test.py'), archive_programs], long_plain_run],
   ['archive-kills', 'release', [files('kills_test.py'), archive_programs, disk_fault], long_plain_run],
   ['archive-merge', 'ordinary', [files('merge_test.py'), archive_programs, disk_fault], {'fronts': 0}],
   ['archive-clocks', 'ordinary', [files('clocks_test.py'), archive_programs], {'fronts': 0}],

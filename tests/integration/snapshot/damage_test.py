@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Snapshots and restores that are cut down half-way, and files that are damaged.
 
-    damage_test.py ETCD ETCDCTL ETCDUTL [--files N] [--kills N]
+    damage_test.py ETCD ETCDCTL ETCDUTL [--files N] [--kills N] [--seed N]
 
 kill -9 at any moment of a save leaves no file of the name; at any moment of a restore it leaves
 nothing that a server starts from, and the next restore succeeds. A damaged file is refused or read
@@ -200,7 +200,7 @@ def starts(etcd, data):
 
 def main():
     etcd, ctl, utl = sys.argv[1:4]
-    random.seed(1)
+    random.seed(option("--seed", 1))
     with Cluster(etcd) as cluster:
         member = cluster.members[0]
         fill(ctl, member, 60)

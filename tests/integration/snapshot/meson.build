@@ -6,7 +6,7 @@ process_tests += [
   ['snapshot-files', 'ordinary', [files('files_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe], {'fronts': 0}],
   ['snapshot-damage', 'ordinary', [files('damage_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--files', '60',
     '--kills', '20']],
-  ['snapshot-damage-long', 'release', [files('damage_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--files', '1000',
+  ['snapshot-damage-long', 'search', [files('damage_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--files', '1000',
     '--kills', '200'], long_plain_run],
   ['snapshot-large', 'release', [files('large_test.py'), etcd_exe, etcdctl_exe, bench_exe, '--keys', '1000000'],
     {'build': 'plain', 'alone': true, 'fronts': 3}],

@@ -1,7 +1,8 @@
-"""Clients that are silent, slow or broken hold nobody up. MUTATIONS and SEED in the environment steer `mutations`.
+"""Clients that are silent, slow or broken hold nobody up. MUTATIONS in the environment gives the number of `mutations`.
 
-    crowds_test.py ETCD CLOCK_LIBRARY [CASE...]
+    crowds_test.py ETCD CLOCK_LIBRARY [CASE...] [--seed N]
 """
+import argparse
 import contextlib
 import os
 import random
@@ -18,6 +19,9 @@ from harness.tls_rig import CA, Https, Server, both_sides, client_context, main,
 from harness.verdict import skip
 from harness.waiting import wait_for
 
+PARSER = argparse.ArgumentParser()
+PARSER.add_argument("--seed", type=int, default=1)
+OPTIONS, sys.argv[1:] = PARSER.parse_known_args()
 CLOCK_LIBRARY = sys.argv.pop(2)
 SETTINGS = both_sides(trusted_ca_file=CA.file, **pair())
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -291,7 +295,7 @@ def mutate(rng, data):
 
 
 def mutations():
-    rng, count = random.Random(int(os.environ.get("SEED", 1))), int(os.environ.get("MUTATIONS", 2000))
+    rng, count = random.Random(OPTIONS.seed), int(os.environ.get("MUTATIONS", 2000))
     contexts = [client_context(version=version) for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)]
     hellos = [next(Client(context).flights(None)) for context in contexts + [client_context(alpn=["h2", "http/1.1"])]]
     with Server(["client", "peer"], log_level="error", **SETTINGS) as server:

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """etcdctl du and Inspect.DiskUsage, against what a client can work out from ranges and events.
 
-    du_test.py ETCD [--seeds N] [CASE...]
+    du_test.py ETCD [--seed FIRST] [--seeds N] [CASE...]
 """
 import argparse
 import collections
@@ -161,7 +161,7 @@ def random_history(seed):
 
 
 def random_histories():
-    for seed in range(OPTIONS.seeds):
+    for seed in range(OPTIONS.seed, OPTIONS.seed + OPTIONS.seeds):
         random_history(seed)
 
 
@@ -258,6 +258,7 @@ def behind_a_proxy():
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("etcd")
+    parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--seeds", type=int, default=1)
     parser.add_argument("cases", nargs="*")
     OPTIONS = parser.parse_intermixed_args()

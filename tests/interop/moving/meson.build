@@ -5,7 +5,7 @@ process_tests += [
   ['moving-directories', 'ordinary', [files('directories_test.py'), moving_programs], {'fronts': 0}],
   ['moving-downgrade', 'release', [files('downgrade_test.py'), moving_programs]],
   ['moving-killed-logs', 'ordinary', [files('killed_logs_test.py'), wal_tool, '60']],
-  ['moving-killed-logs-long', 'release', [files('killed_logs_test.py'), wal_tool, '1000'], long_plain_run],
+  ['moving-killed-logs-long', 'search', [files('killed_logs_test.py'), wal_tool, '1000'], long_plain_run],
   ['moving-v2-keys-3.4', 'ordinary', [files('v2_keys_test.py'), moving_programs, '3.4']],
   ['moving-v2-keys-3.5', 'release', [files('v2_keys_test.py'), moving_programs, '3.5', '--seed', '2']],
   ['moving-v2-keys-3.3', 'release', [files('v2_keys_test.py'), moving_programs, '3.3', '--seed', '3']],

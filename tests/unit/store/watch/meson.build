@@ -11,6 +11,6 @@ foreach name : [
   test('mvcc_' + name, exe, suite: ['unit'] + {'watch_threads_test': 'threads', 'watch_memory_test': 'plain'}.get(name, []),
     timeout: 300)
   if name == 'watch_model_test'
-    test('mvcc_watch_model_long', exe, args: ['1000', '40', '20000'], suite: ['unit', 'release'], timeout: 3600)
+    test('mvcc_watch_model_long', exe, args: ['40', '20000'], suite: ['unit', 'search'], timeout: 3600)
   endif
 endforeach

@@ -744,12 +744,13 @@ static void test_cold_pages_change_no_event(void **state)
 
 int main(int argc, char **argv)
 {
-    if (argc == 4) { /* first seed, how many, steps of each: to search for more */
-        uint64_t first = strtoull(argv[1], NULL, 10), count = strtoull(argv[2], NULL, 10);
+    if (argc > 2) { /* SEEDS STEPS [--seed FIRST], for the search */
+        uint64_t count = strtoull(argv[1], NULL, 10);
+        uint64_t first = argc > 4 ? strtoull(argv[4], NULL, 10) : 1000;
         for (uint64_t seed = first; seed < first + count; seed++) {
             print_message("seed %llu\n", (unsigned long long)seed);
             rig_cache_set(seed % 5 < 2 ? 0 : 20 + (unsigned)(seed % 200), seed);
-            play(seed, (unsigned)strtoul(argv[3], NULL, 10));
+            play(seed, (unsigned)strtoul(argv[2], NULL, 10));
         }
         return 0;
     }
