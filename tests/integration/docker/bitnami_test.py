@@ -130,6 +130,16 @@ def early_data_is_found_beside_a_flag_or_file():
             assert ctl("get", "key") == "key\nvalue\n"
 
 
+def a_later_password_is_enforced():
+    """An accepted difference: Milvus' fork of their image ignores it."""
+    with Container() as box:
+        with box.serving(START, OPEN):
+            ctl("put", "key", "value")
+        with box.serving(START, OPEN | {"ETCD_ROOT_PASSWORD": "hidden", "ETCD_BCRYPT_COST": "4"}):
+            assert ctl("--user=root:hidden", "get", "key") == "key\nvalue\n"
+            assert not ctl("get", "key", status=1)
+
+
 def the_doctor_sees_the_members_settings():
     with Container() as box, box.serving(START, OPEN):
         said = box.run(["/etcd", "doctor", "--write-out=json"], OPEN | {"ETCD_NAME": "default"}, status=None).stdout
@@ -209,4 +219,4 @@ if __name__ == "__main__":
     Path("/etc/hosts").chmod(0o644)  # the test's own file
     run_cases([a_closed_folder_is_not_empty, the_doctor_sees_the_members_settings, etcd_starts_after_a_member_that_was_root,
                a_member_with_data_runs_beside_a_closed_folder, files_as_people_save_them, moves_within_their_chart,
-               early_data_is_found_beside_a_flag_or_file], only=sys.argv[2:])
+               early_data_is_found_beside_a_flag_or_file, a_later_password_is_enforced], only=sys.argv[2:])

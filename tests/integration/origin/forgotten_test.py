@@ -1,9 +1,10 @@
 """A lone member that strangers call exits if it is an emptied host of their cluster, takes no writes if it is an older
 copy, and serves on if it was cloned or restored.
 
-Arguments: etcd, etcdctl, etcdutl."""
+Arguments: etcd, etcdctl, etcdutl; --late for the case that must outlast a member's first minute."""
 import os
 import sys
+import time
 
 from harness import foreign, membership, replacing
 from harness.client import Client, error_of, wait_leader
@@ -96,6 +97,20 @@ def first_host_goes_back_to_when_it_was_alone():
             first.stop()
 
 
+def peers_come_after_the_first_minute():
+    """An accepted limit: a fence would also stop a busy original whose clone appears days later."""
+    with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
+        first, others = revert_founder(cluster, ETCD)
+        cluster.halt()
+        first.start().wait_healthy()
+        time.sleep(90)  # the member counts its minute in ticks, which a busy machine delays
+        for member in others:
+            member.start()
+        write(wait_leader(others), 1)
+        wait_for(lambda: first.metric(ALERT), "the alert")
+        assert write(first, 1) == 5 and not first.log_lines("is an older copy")
+
+
 def fenced_member_has_served_as_etcd():
     with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
         first, _ = revert_founder(cluster, ETCD)
@@ -160,7 +175,10 @@ def members_of_an_unforced_clone_call():
     members_of_a_clone_call(is_forced=False)
 
 
-run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, first_host_goes_back_to_when_it_was_alone,
-           restored_alone, one_of_three_founders_is_restored_alone, members_of_a_clone_call,
-           members_of_an_unforced_clone_call, fenced_member_has_served_as_etcd], at_once=3)
+if "--late" in sys.argv:
+    run_cases([peers_come_after_the_first_minute])
+else:
+    run_cases([first_host_loses_its_disk, emptied_host_has_served_clients, first_host_goes_back_to_when_it_was_alone,
+               restored_alone, one_of_three_founders_is_restored_alone, members_of_a_clone_call,
+               members_of_an_unforced_clone_call, fenced_member_has_served_as_etcd], at_once=3)
 leave()

@@ -75,6 +75,34 @@ static void test_sizes_after_each_other(void **state)
     }
 }
 
+static unsigned round_trips_to_send(size_t len)
+{
+    again();
+    pair_run(&pair);
+    struct reply reply;
+    struct bytes message = bytes_of(bytes, len);
+    rpc_client_call_send(pair_start(&pair, "/test.Echo/Stream", UINT64_MAX, &reply), &message, 1,
+                         true);
+    unsigned trips = 0;
+    for (; !pair.messages && trips < 100; trips++) {
+        while (pair_to_server(&pair, SIZE_MAX))
+            continue;
+        while (pair_to_client(&pair, SIZE_MAX))
+            continue;
+    }
+    pair_run(&pair);
+    reply_done(&reply);
+    return trips;
+}
+
+/* An accepted limit (docs/reference/limits.md). */
+static void test_large_message_takes_two_round_trips(void **state)
+{
+    assert_int_equal(round_trips_to_send(65000), 1);
+    assert_int_equal(round_trips_to_send(66000), 2);
+    assert_int_equal(round_trips_to_send(1500000), 2);
+}
+
 /* count unary calls at once, each of len bytes. Returns the most memory that the server took. */
 static size_t call_at_once(unsigned count, size_t len)
 {
@@ -220,7 +248,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_sizes_after_each_other),      TEST(test_many_at_once),
         TEST(test_narrow_under_streams),        TEST(test_status_through_closed_window),
-        TEST(test_narrow_within_small_message),
+        TEST(test_narrow_within_small_message), TEST(test_large_message_takes_two_round_trips),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
