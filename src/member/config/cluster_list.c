@@ -74,7 +74,7 @@ err cluster_list_parse(struct arena *arena, const char *text, struct cluster_lis
     return OK;
 }
 
-static bool has_duplicate(const struct cluster_list *self)
+bool cluster_list_has_duplicate(const struct cluster_list *self)
 {
     for (size_t a = 0; a < self->count; a++)
         for (size_t b = a; b < self->count; b++)
@@ -318,7 +318,7 @@ err cluster_list_check(struct arena *arena, const struct cluster_list *self,
                                    config->name, join_names(arena, self));
         return ERR_USAGE;
     }
-    if (has_duplicate(self)) {
+    if (cluster_list_has_duplicate(self)) {
         *ret_reason = arena_printf(arena, "initial cluster %s has duplicate url",
                                    cluster_list_text(arena, self));
         return ERR_USAGE;

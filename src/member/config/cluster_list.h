@@ -21,6 +21,8 @@ MUST err cluster_list_parse(struct arena *arena, const char *text, struct cluste
                             const char **ret_reason);
 /* NAME=URL,… with each URL spelled as etcd spells it when it makes a member's ID. */
 const char *cluster_list_text(struct arena *arena, const struct cluster_list *self);
+/* Whether a peer URL is listed twice. */
+bool cluster_list_has_duplicate(const struct cluster_list *self);
 /* That this member is in it, with the URLs that it advertises (both ways), no URL twice, and no
  * client URL of its own on another member's host. The URL comparison is left out for a member that
  * joins (must_match false). Fails: ERR_USAGE. */

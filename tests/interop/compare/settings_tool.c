@@ -80,10 +80,12 @@ static err derive(struct config *config, struct derived *ret_derived, const char
     struct cluster_list list;
     TRY(cluster_list_parse(&config->arena, config->initial_cluster, &list, ret_reason));
     ret_derived->cluster = cluster_list_text(&config->arena, &list);
+    *ret_reason = "duplicate url";
+    if (cluster_list_has_duplicate(&list))
+        return ERR_EXISTS;
     struct membership *members;
     err e = membership_parse_initial(bytes_str(ret_derived->cluster),
                                      bytes_str(config->initial_cluster_token), &members);
-    *ret_reason = "duplicate url";
     if (!err_ok(e))
         return err_is(e, ERR_EXISTS) ? e : OK;
     uint64_t *ids = ARENA_ARRAY(&config->arena, uint64_t, members->count);
