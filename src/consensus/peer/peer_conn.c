@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "flow/write.h"
+#include "tls/causes.h"
 
 #include <stdlib.h>
 
@@ -135,7 +136,8 @@ static err connect_to(void *ctx, const struct io_address *to, uint64_t deadline_
     struct peer_conn_net *net = self->net;
     const struct peer_dialer *dialer = net->dialer ? net->dialer : &(struct peer_dialer){0};
     if (self->url.is_secure && !dialer->tls) {
-        tell_tls_failure(self, "the URL is https, and this member has no peer TLS settings");
+        tell_tls_failure(self, "the URL is https, and this member has " TLS_CAUSE_PLAIN_MEMBER
+                               " settings");
         return ERR_UNSUPPORTED;
     }
     bool binds = dialer->from.len > 0 && dialer->from.storage.ss_family == to->storage.ss_family;

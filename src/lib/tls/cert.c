@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "io/address.h"
+#include "tls/causes.h"
 #include "tls/reason.h"
 
 #include <arpa/inet.h>
@@ -210,7 +211,8 @@ err tls_cert_check_dates(const X509 *cert, struct tls_reason *ret_reason)
     if (now_s >= from_s && now_s < until_s)
         return OK;
     return TLS_REFUSE(ret_reason,
-                      "x509: certificate has expired or is not yet valid: current time %s is %s %s "
+                      "x509: " TLS_CAUSE_EXPIRED
+                      " or is not yet valid: current time %s is %s %s "
                       "(certificate \"%s\")",
                       tls_time_text(now_s).text, now_s < from_s ? "before" : "after",
                       tls_time_text(now_s < from_s ? from_s : until_s).text,

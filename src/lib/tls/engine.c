@@ -1,6 +1,7 @@
 #include "tls/engine.h"
 
 #include "base/check.h"
+#include "tls/causes.h"
 #include "tls/reason.h"
 
 #include <openssl/err.h>
@@ -87,10 +88,10 @@ static const char *alert_text(const struct tls_engine *self, int alert)
     case SSL_AD_CERTIFICATE_REQUIRED:
         return "certificate required (the server wants a client certificate)";
     case SSL_AD_UNKNOWN_CA:
-        return "unknown certificate authority (the other side does not trust the authority that "
-               "signed our certificate)";
+        return TLS_CAUSE_UNTRUSTED_ALERT
+            " (the other side does not trust the authority that signed our certificate)";
     case SSL_AD_CERTIFICATE_EXPIRED:
-        return "expired certificate";
+        return TLS_CAUSE_EXPIRED_ALERT;
     case SSL_AD_CERTIFICATE_REVOKED:
         return "revoked certificate (our certificate is on the other side's revocation list)";
     case SSL_AD_BAD_CERTIFICATE:
@@ -124,7 +125,7 @@ static const char *local_text(const struct tls_engine *self, int code)
     case SSL_R_WRONG_VERSION_NUMBER:
         if (self->remote.host && !self->established)
             return "first record does not look like a TLS handshake (the server speaks plain "
-                   "text: use http://)";
+                   "text: use " TLS_CAUSE_PLAIN_SERVER ")";
         return tls_library_error();
     default:
         return tls_library_error();

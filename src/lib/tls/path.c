@@ -1,6 +1,7 @@
 #include "tls/path.h"
 
 #include "base/check.h"
+#include "tls/causes.h"
 #include "tls/constraints.h"
 #include "tls/form.h"
 #include "tls/reason.h"
@@ -9,7 +10,7 @@
 
 #define ISSUERS_TRIED_MAX 100
 
-#define UNKNOWN_AUTHORITY TLS_UNVERIFIED "x509: certificate signed by unknown authority "
+#define UNKNOWN_AUTHORITY TLS_UNVERIFIED "x509: certificate " TLS_CAUSE_UNTRUSTED " "
 
 static int refuse(const X509 *cert, const char *fault, struct tls_reason *ret_reason)
 {

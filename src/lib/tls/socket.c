@@ -8,6 +8,7 @@
 #include "tls/socket_internal.h"
 
 #include "base/check.h"
+#include "tls/causes.h"
 
 /* So much is encrypted for one system call. A client that does not read holds no more than this.
  * The ciphertext of 64 KiB would just exceed the largest segment that the kernel builds. */
@@ -295,7 +296,8 @@ const char *tls_socket_failure(const struct io_socket *socket)
     if (err_is(socket->error, ERR_TIMED_OUT))
         return "TLS handshake timeout";
     if (err_is(socket->error, ERR_CLOSED) && engine->remote.host)
-        return "EOF (the server left during the TLS handshake; does it expect http://?)";
+        return "EOF (the server left during the TLS handshake; does it "
+               "expect " TLS_CAUSE_PLAIN_SERVER "?)";
     return NULL;
 }
 

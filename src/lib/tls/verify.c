@@ -1,6 +1,7 @@
 #include "tls/verify.h"
 
 #include "base/check.h"
+#include "tls/causes.h"
 #include "tls/path.h"
 #include "tls/reason.h"
 
@@ -32,10 +33,11 @@ static err check_host(X509 *leaf, const char *host, struct tls_reason *ret_reaso
     if (tls_cert_list_hosts(leaf, &hosts) == 0)
         return TLS_REFUSE(ret_reason,
                           TLS_UNVERIFIED
-                          "x509: certificate is not valid for any names, but wanted to match %s "
+                          "x509: certificate is " TLS_CAUSE_NO_NAMES
+                          ", but wanted to match %s "
                           "(only subject alternative names count, not the common name)",
                           host);
-    return TLS_REFUSE(ret_reason, TLS_UNVERIFIED "x509: certificate is valid for %.400s, not %s",
+    return TLS_REFUSE(ret_reason, TLS_UNVERIFIED "x509: " TLS_CAUSE_OTHER_NAMES " %.400s, not %s",
                       hosts.text, host);
 }
 
@@ -172,7 +174,7 @@ err tls_verify_address(X509 *leaf, const struct io_address *from, struct buf *dn
     }
     GENERAL_NAMES_free(names);
     if (!quoted.text[0])
-        return TLS_REFUSE(ret_reason, "x509: certificate is valid for %.400s, not %s", hosts.text,
+        return TLS_REFUSE(ret_reason, "x509: " TLS_CAUSE_OTHER_NAMES " %.400s, not %s", hosts.text,
                           tls_ip_text(ip).text);
     tls_reason_set(ret_reason, "tls: \"%s\" does not match any of DNSNames [%s]",
                    tls_ip_text(ip).text, quoted.text);

@@ -4,6 +4,7 @@
 #include "base/url.h"
 #include "io/address.h"
 #include "peer/visit.h"
+#include "tls/causes.h"
 
 #include <inttypes.h>
 
@@ -129,13 +130,13 @@ static const char *refusal_remedy(const struct review *self, const struct fault 
 static const char *tls_remedy(const struct review *self, const struct fault *fault)
 {
     const char *detail = fault->link->detail;
-    if (strstr(detail, "is valid for") || strstr(detail, "IP SANs") || strstr(detail, "any names"))
+    if (strstr(detail, TLS_CAUSE_OTHER_NAMES) || strstr(detail, TLS_CAUSE_NO_NAMES))
         return TEXT(self, "Give %s a certificate that names this address.", fault->host);
-    if (strstr(detail, "authority"))
+    if (strstr(detail, TLS_CAUSE_UNTRUSTED) || strstr(detail, TLS_CAUSE_UNTRUSTED_ALERT))
         return "Use certificates of one authority, and trust it on both ends.";
-    if (strstr(detail, "expired") || strstr(detail, "not yet valid"))
+    if (strstr(detail, TLS_CAUSE_EXPIRED) || strstr(detail, TLS_CAUSE_EXPIRED_ALERT))
         return "Renew the certificate, or set the clock.";
-    if (strstr(detail, "http://") || strstr(detail, "no peer TLS"))
+    if (strstr(detail, TLS_CAUSE_PLAIN_SERVER) || strstr(detail, TLS_CAUSE_PLAIN_MEMBER))
         return "Use the same scheme, http or https, on both ends.";
     return "Compare the TLS settings of both ends: see docs/deploying/security.md.";
 }
