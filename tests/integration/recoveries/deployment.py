@@ -149,6 +149,7 @@ class Deployment(Cluster):
     def restart_archiver(self, programs=None):
         if self.archiver:
             self.archiver.stop()
+        self.archivers_users = 0  # added since its start
         self.archive.program = os.path.join(programs or self.programs, "etcd-backup")
         self.archiver = self.archive.follow(self.endpoints(), "--interval=200ms", "--check-interval=2s",
                                             "--command-timeout=5s", "--state-dir=%s" % self.state)

@@ -27,6 +27,7 @@ from steps import STEPS, Scene
 CHANCES = {"far": 0.5, "interrupted": 0.3, "day": 0.2, "restarts": 0.15}
 PAIRS_IN_A_PLAY, STEPS_OF_A_SEED = 5, 10
 DAYS_MAX = 5  # so that every moment stays within the retention
+USERS_OF_AN_ARCHIVER = 6  # the base for one more waits ten minutes
 
 
 def cast(names, rng):
@@ -48,6 +49,9 @@ def add_user(site):
     """Users reach the archive only with a base."""
     def has_base():
         assert len(site.archiver.log_lines("took a base")) > bases, "no base follows a new user"
+    if site.archivers_users == USERS_OF_AN_ARCHIVER:
+        return
+    site.archivers_users += 1
     name, bases = "user%d" % next(site.numbers), len(site.archiver.log_lines("took a base"))
     site.members[0].call("auth/user/add", name=name, password="pw")
     site.acknowledged.users.add(name)
