@@ -1,10 +1,12 @@
 #include "archive/root.h"
 
 #include "base/array.h"
+#include "base/clock.h"
 #include "base/seed.h"
 
 #define ID_BYTES  8
 #define ROW_BYTES 32
+#define SETTLE_MS 2000
 
 void archive_root_done(struct archive_root *self)
 {
@@ -157,18 +159,31 @@ err archive_root_store(struct archive_root *self, struct archive *archive)
     return OK;
 }
 
-err archive_root_open(struct archive_root *self, struct archive *archive, uint64_t bucket_id)
+/* If a bucket ignores If-None-Match, archivers that start together each write the first version.
+ * They wait for the last of those puts, so that all bind to its ID. */
+static err load_settled(struct archive_root *self, struct archive *archive)
+{
+    bool is_new = self->count == 0;
+    if (!is_new || !objects_place_is_url(objects_place(archive->objects)))
+        return OK;
+    if (!objects_wait_until(archive->objects, clock_mono_ms() + SETTLE_MS))
+        return archive_fail(archive, ERR_CANCELED, "the program is stopping");
+    return archive_root_load(self, archive);
+}
+
+err archive_root_open(struct archive_root *self, struct archive *archive)
 {
     TRY(archive_confirm(archive));
     TRY(archive_root_load(self, archive));
     if (!self->identity.id && !archive->identity.id) {
-        bool is_bucket = objects_place_is_url(objects_place(archive->objects));
-        self->identity.id = (is_bucket && bucket_id ? bucket_id : seed_new()) | 1;
+        self->identity.id = seed_new() | 1;
         err e = archive_root_store(self, archive);
         TRY(err_is(e, ERR_EXISTS) ? archive_root_load(self, archive) : e);
     }
-    if (!archive->identity.id)
+    if (!archive->identity.id) {
+        TRY(load_settled(self, archive));
         archive->identity = self->identity;
+    }
     if (!self->identity.id || self->identity.id != archive->identity.id)
         return archive_fail(archive, ERR_UNREACHABLE, "the root record in %s has been replaced",
                             objects_place(archive->objects));

@@ -50,9 +50,8 @@ MUST err archive_root_decode(struct archive_root *self, struct bytes content);
 /* Reads the newest version. The identity stays zero if there is none. */
 MUST err archive_root_load(struct archive_root *self, struct archive *archive);
 /* The same, and binds the handle to that identity. Writes the first version if there is none.
- * In a bucket, its ID is `bucket_id | 1`, because a server may let two first archivers both write
- * it. In a folder, and for a `bucket_id` of 0, it is random. */
-MUST err archive_root_open(struct archive_root *self, struct archive *archive, uint64_t bucket_id);
+ * Binding to a new archive in a bucket takes two seconds. */
+MUST err archive_root_open(struct archive_root *self, struct archive *archive);
 /* Writes the next version. Fails also: ERR_EXISTS. */
 MUST err archive_root_store(struct archive_root *self, struct archive *archive);
 

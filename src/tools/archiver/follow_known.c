@@ -32,11 +32,10 @@ static uint64_t number_of(struct bytes known)
     return err_ok(number_read_unsigned(text, 16, &number)) ? number : 0;
 }
 
-err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive,
-                      uint64_t bucket_id)
+err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive)
 {
     if (!*state_dir || archive->identity.id)
-        return archive_root_open(root, archive, bucket_id);
+        return archive_root_open(root, archive);
     const char *place = objects_place(archive->objects);
     char name[TEXT_BYTES], id[TEXT_BYTES];
     AUTO(objects_freep) struct objects *state = objects_new(state_dir, &settings);
@@ -49,7 +48,7 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
         TRY(archive_root_load(root, archive));
         if (!root->identity.id && objects_place_is_url(place)) { /* it has expired */
             archive->identity = (struct archive_identity){number_of(buf_bytes(&known)), 1};
-            return archive_root_open(root, archive, bucket_id);
+            return archive_root_open(root, archive);
         }
         if (!bytes_equal(buf_bytes(&known), text_of(root->identity.id, id)))
             return archive_fail(archive, ERR_UNREACHABLE,
@@ -59,7 +58,7 @@ err follow_known_open(const char *state_dir, struct archive_root *root, struct a
         archive->identity = root->identity;
         return OK;
     }
-    TRY(archive_root_open(root, archive, bucket_id));
+    TRY(archive_root_open(root, archive));
     if (err_is(e, ERR_NOT_FOUND))
         e = objects_put(state, name, text_of(root->identity.id, id));
     if (e.code && !err_is(e, ERR_EXISTS))

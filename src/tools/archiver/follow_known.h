@@ -13,4 +13,4 @@
  * Fails also: ERR_UNREACHABLE if the place no longer holds the remembered archive. A bucket cannot
  * be unmounted, so there the remembered ID replaces an expired root record. */
 MUST err follow_known_open(const char *state_dir, struct archive_root *root,
-                           struct archive *archive, uint64_t bucket_id);
+                           struct archive *archive);

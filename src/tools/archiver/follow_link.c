@@ -152,7 +152,6 @@ static err probe_once(struct link *self, struct link_probe *ret_probe)
         .history_id = history_id,
         .revision = header->revision,
         .index = ((const Etcdserverpb__StatusResponse *)result.response)->raftindex,
-        .term = header->raft_term,
         .size = link_size_of((const void *)result.response),
         .asked_ms = asked_ms};
     return OK;

@@ -41,7 +41,6 @@ struct link_probe {
     uint64_t history_id; /* 0: not known */
     int64_t revision;
     uint64_t index;    /* committed by raft */
-    uint64_t term;     /* of raft */
     uint64_t asked_ms; /* monotonic */
     struct link_size size;
 };

@@ -172,7 +172,7 @@ static err prune(struct pruner *self)
 static err run_once(struct pruner *self)
 {
     TRY(follow_open_archive(self->follow, &self->archive));
-    TRY(archive_root_open(&self->root, &self->archive, 0));
+    TRY(archive_root_open(&self->root, &self->archive));
     err e = record_row(self);
     if (err_is(e, ERR_EXISTS)) { /* another follower was quicker */
         atomic_store(&self->follow->wants_pruning, true);

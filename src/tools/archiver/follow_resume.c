@@ -8,7 +8,6 @@
 
 /* An attempt is repeated only if another follower or a restore has come in between. */
 #define ATTEMPTS_MAX 5
-#define ID_PERIOD_MS 600000
 
 void follow_resume_init(struct follow_resume *self, struct follow *follow)
 {
@@ -248,14 +247,6 @@ static err resume_newest(struct follow_resume *self, const struct archive_root *
     return OK;
 }
 
-/* Archivers that start together agree on this. A copy of the disks may reach the same term, but
- * begins its archive at another time. */
-static uint64_t new_bucket_id(const struct link_probe *probe)
-{
-    uint64_t period = archive_now_ms() / ID_PERIOD_MS;
-    return probe->history_id ? probe->history_id + 2 * probe->term + (period << 32) : 0;
-}
-
 static err find_timeline(struct follow_resume *self, const struct link_probe *probe)
 {
     AUTO(archive_names_done) struct archive_names starts = {0};
@@ -268,8 +259,7 @@ static err find_timeline(struct follow_resume *self, const struct link_probe *pr
             return refuse_new_timeline(self);
         starts.count = 0;
     }
-    TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive,
-                          new_bucket_id(probe)));
+    TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive));
     follow_set_identity(self->follow, self->archive.identity);
     TRY(archive_timelines(&self->archive, &starts));
     TRY(check_encryption(self, &starts));

@@ -79,17 +79,22 @@ const char *objects_place(const struct objects *self)
     return self->place;
 }
 
+bool objects_wait_until(const struct objects *self, uint64_t until_ms)
+{
+    do {
+        if (self->settings.stop && *self->settings.stop)
+            return false;
+        poll(NULL, 0, LAG_STEP_MS);
+    } while (clock_mono_ms() < until_ms);
+    return true;
+}
+
 bool objects_await_listing(const struct objects *self, uint64_t since_ms)
 {
     uint64_t waited_ms = clock_mono_ms() - since_ms;
     if (!objects_place_is_url(self->place) || waited_ms >= OBJECTS_LAG_MS)
         return false;
-    do {
-        if (self->settings.stop && *self->settings.stop)
-            return false;
-        poll(NULL, 0, LAG_STEP_MS);
-    } while (clock_mono_ms() - since_ms < MIN(2 * waited_ms, OBJECTS_LAG_MS));
-    return true;
+    return objects_wait_until(self, since_ms + MIN(2 * waited_ms, OBJECTS_LAG_MS));
 }
 
 static err begin_call(struct objects *self, const char *verb, const char *name)

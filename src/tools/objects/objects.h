@@ -125,6 +125,8 @@ MUST err objects_list_sparse(struct objects *self, const char *folder, const cha
                              const char *after,
                              err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
 
+/* Waits at least a moment, and until that monotonic time. Returns false after a stop. */
+bool objects_wait_until(const struct objects *self, uint64_t until_ms);
 /* Waits for a listing that may lag behind what happened before the monotonic time `since_ms`. The
  * waits grow. Returns false if another listing is of no use: in a folder, after a stop, or once
  * OBJECTS_LAG_MS have passed. */

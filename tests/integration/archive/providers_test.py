@@ -1,19 +1,17 @@
 """Archives in storage that is only nearly S3.
 
-    providers_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP CLOCK_LIBRARY [CASE...]
+    providers_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP [CASE...]
 
 The case ceph runs only if it is named.
 """
 import random
 import shutil
 import sys
-import time
 
 from harness import s3
 from harness.archives import Archive, History, check_restore
 from harness.ceph import Ceph
 from harness.client import Client
-from harness.clock import Clock
 from harness.cluster import Cluster
 from harness.origins import wait_one_history
 from harness.programs import run
@@ -21,10 +19,9 @@ from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
-ETCD, CTL, UTL, BACKUP, CLOCK_LIBRARY, *CASES = sys.argv[1:]
+ETCD, CTL, UTL, BACKUP, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
 ALERT = "--check-interval=200ms"
-ID_PERIOD_NS = 600 * 10**9
 
 
 def names(mock, folder):
@@ -54,16 +51,7 @@ def late_and_old_listings(cluster):
     assert "lacks the object" in archive.run("verify", status=1).stderr
 
 
-def begin_period(archive):
-    """The archive's programs get a clock at the start of the ten minutes that decide a new archive's ID."""
-    clock = Clock(archive.scratch + "/clock", CLOCK_LIBRARY)
-    clock.shift_ns = -(time.time_ns() % ID_PERIOD_NS)
-    archive.environment = archive.environment | clock.environment
-    return clock
-
-
 def start_together(archive, cluster, count):
-    wait_one_history(cluster.members)
     history = History(cluster.members, random.Random(2))
     followers = [archive.follow(cluster.endpoints(), ALERT, "--state-dir=%s/state%d" % (archive.scratch, number))
                  for number in range(count)]
@@ -89,9 +77,30 @@ def ignored_conditions(cluster):
     mock, held = s3.Mock(), set()
     mock.heeds_conditions, mock.fault = False, hold
     archive = Archive(BACKUP, "s3://backups", mock.settings)
-    begin_period(archive)
     start_together(archive, cluster, 2)
     start_together(archive, cluster, 2)  # each has remembered the ID that won
+
+
+def a_late_first_record(cluster):
+    """The limit: the put of one archiver arrives after the other has begun. That one stops until it is restarted."""
+    def hold(request):
+        if request.command != "PUT" or not request.key.startswith("root/"):
+            return None
+        puts.append(next(iter(mock.described(request).values())))
+        has_begun = sum(name.startswith("root/") for name in mock.objects) > 1
+        return s3.error(503, "SlowDown") if puts[-1] == puts[0] and not has_begun else None
+
+    mock, puts = s3.Mock(), []
+    mock.heeds_conditions, mock.fault = False, hold
+    archive = Archive(BACKUP, "s3://backups", mock.settings)
+    late = archive.follow(cluster.endpoints(), ALERT, "--state-dir=%s/state0" % archive.scratch)
+    wait_for(lambda: puts, late.log_text)
+    early = archive.follow(cluster.endpoints(), ALERT, "--state-dir=%s/state1" % archive.scratch)
+    early.wait_for_log("restart the archiver to use it")
+    late.wait_healthy()
+    early.kill()
+    late.stop()
+    start_together(archive, cluster, 2)
 
 
 def retire_and_return(successor_disk):
@@ -103,7 +112,6 @@ def retire_and_return(successor_disk):
         member.stop()
         early = shutil.copytree(member.dir, member.dir + ".early")
         site.start()
-        clock = begin_period(archive)
         start_together(archive, site, 1)
         member.stop()
         retired = shutil.move(member.dir, member.dir + ".retired")
@@ -111,7 +119,6 @@ def retire_and_return(successor_disk):
             shutil.copytree(retired, member.dir)
         elif successor_disk == "early copy":  # it starts into the same term as the retired site did
             shutil.move(early, member.dir)
-            clock.shift_ns += ID_PERIOD_NS
         with mock.lock:
             mock.objects.clear()
         site.start()
@@ -142,9 +149,7 @@ def ceph(cluster):
     s3.set_manuals_lifecycle(server.host)
     for number in range(3):
         archive = Archive(BACKUP, "s3://backups/archive/site %d" % number, server.settings)
-        clock = begin_period(archive)
         history = start_together(archive, cluster, 3)
-        clock.shift_ns = 0
     follower = archive.follow(cluster.endpoints(), "--base-interval=1s", "--keep=1ms")
     wait_for(lambda: archive.spans()[0][2] == history.revision and follower.log_lines("pruned"), follower.log_text)
     follower.stop()
@@ -164,7 +169,7 @@ def ceph(cluster):
 
 def main():
     with Cluster(ETCD) as cluster:
-        cases = [late_and_old_listings, ignored_conditions, a_retired_site_returns]
+        cases = [late_and_old_listings, ignored_conditions, a_late_first_record, a_retired_site_returns]
         run_cases(cases + [ceph] * bool(CASES), cluster, only=CASES)
 
 
