@@ -168,7 +168,11 @@ static err load_settled(struct archive_root *self, struct archive *archive)
         return OK;
     if (!objects_wait_until(archive->objects, clock_mono_ms() + SETTLE_MS))
         return archive_fail(archive, ERR_CANCELED, "the program is stopping");
-    return archive_root_load(self, archive);
+    const struct archive_identity seen = self->identity;
+    TRY(archive_root_load(self, archive));
+    if (!self->identity.id) /* the listing is late */
+        self->identity = seen;
+    return OK;
 }
 
 err archive_root_open(struct archive_root *self, struct archive *archive)

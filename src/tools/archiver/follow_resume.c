@@ -4,6 +4,7 @@
 #include "archive/writer.h"
 #include "archiver/follow_known.h"
 #include "archiver/follow_metrics.h"
+#include "base/clock.h"
 #include "base/log.h"
 
 /* An attempt is repeated only if another follower or a restore has come in between. */
@@ -247,20 +248,28 @@ static err resume_newest(struct follow_resume *self, const struct archive_root *
     return OK;
 }
 
-static err find_timeline(struct follow_resume *self, const struct link_probe *probe)
+/* In a bucket, an archiver that has just started needs a few seconds to begin the first one. */
+static err await_any_timeline(struct follow_resume *self)
+{
+    AUTO(archive_names_done) struct archive_names starts = {0};
+    uint64_t since_ms = clock_mono_ms();
+    do
+        TRY(archive_timelines(&self->archive, &starts));
+    while (starts.count == 0 && objects_await_listing(self->archive.objects, since_ms));
+    return starts.count ? OK : refuse_new_timeline(self);
+}
+
+static err find_timeline(struct follow_resume *self, struct link *link, struct link_probe *probe)
 {
     AUTO(archive_names_done) struct archive_names starts = {0};
     AUTO(archive_root_done) struct archive_root root = {0};
     bool may_begin = !self->follow->settings.is_for_one_base;
     TRY(archive_open(&self->archive));
-    if (!may_begin) { /* it must not leave a root record in a mistyped place either */
-        TRY(archive_timelines(&self->archive, &starts));
-        if (starts.count == 0)
-            return refuse_new_timeline(self);
-        starts.count = 0;
-    }
+    if (!may_begin) /* it must not leave a root record in a mistyped place either */
+        TRY(await_any_timeline(self));
     TRY(follow_known_open(self->follow->settings.state_dir, &root, &self->archive));
     follow_set_identity(self->follow, self->archive.identity);
+    TRY(link_probe(link, probe)); /* a new archive has taken seconds to open */
     TRY(archive_timelines(&self->archive, &starts));
     TRY(check_encryption(self, &starts));
     TRY(resume_newest(self, &root, &starts, probe));
@@ -299,7 +308,7 @@ err follow_resume_settle(struct follow_resume *self, struct link *link, struct l
     }
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         if (!self->mark.timeline) {
-            TRY(find_timeline(self, probe));
+            TRY(find_timeline(self, link, probe));
             /* Another follower may have gone past the probe meanwhile. */
             TRY(link_probe(link, probe));
         }

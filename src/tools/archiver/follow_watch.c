@@ -416,9 +416,9 @@ static bool watch_once(struct watcher *watcher, struct follow_complaints *compla
     if (e.code && self.link.failure[0])
         follow_complain(complaints, &follow_metrics.cluster_errors, "cannot follow the cluster",
                         self.link.failure);
-    else if (e.code)
-        follow_complain(complaints, &follow_metrics.target_errors, "cannot use the archive",
-                        watcher->resume.archive.failure);
+    else
+        e = follow_complain_of_archive(complaints, e, "cannot use the archive",
+                                       &watcher->resume.archive);
     if (self.link.lacks_v2) /* also if the probe has failed for that reason */
         atomic_store(&watcher->follow->lacks_v2, true);
     link_done(&self.link);

@@ -103,6 +103,36 @@ def a_late_first_record(cluster):
     start_together(archive, cluster, 2)
 
 
+def while_the_id_settles(cluster):
+    def start(mock):
+        archive = Archive(BACKUP, "s3://backups", mock.settings)
+        follower = archive.follow(cluster.endpoints())
+        wait_for(lambda: names(mock, "root/"), follower.log_text)
+        return archive, follower
+
+    _, follower = start(s3.Mock())
+    follower.stop()
+    assert not follower.log_lines("cannot use the archive"), follower.log_text()
+
+    held, history = s3.Mock(), History(cluster.members, random.Random(3))
+    held.fault = lambda _: s3.error(503, "SlowDown") if held.objects else None
+    archive, follower = start(held)
+    history.compact(history.write(2))
+    held.fault = lambda _: None
+    archive.run("base", "--endpoints", cluster.endpoints())
+    follower.wait_healthy()
+    assert not follower.metric("gaps_total"), follower.log_text()
+    follower.stop()
+
+
+def an_unlisted_first_record(cluster):
+    mock = s3.Mock()
+    mock.heeds_conditions, mock.lag_s = False, lambda key: 12 * key.startswith("root/")
+    follower = Archive(BACKUP, "s3://backups", mock.settings).follow(cluster.endpoints())
+    follower.wait_for_log("took a base")
+    follower.kill()
+
+
 def retire_and_return(successor_disk):
     mock = s3.Mock()
     archive = Archive(BACKUP, "s3://backups", mock.settings)
@@ -169,7 +199,8 @@ def ceph(cluster):
 
 def main():
     with Cluster(ETCD) as cluster:
-        cases = [late_and_old_listings, ignored_conditions, a_late_first_record, a_retired_site_returns]
+        cases = [late_and_old_listings, ignored_conditions, a_late_first_record, while_the_id_settles,
+                 an_unlisted_first_record, a_retired_site_returns]
         run_cases(cases + [ceph] * bool(CASES), cluster, only=CASES)
 
 
