@@ -143,6 +143,7 @@ class Request(http.server.BaseHTTPRequestHandler):
         self.bucket, _, self.key = urllib.parse.unquote(path)[1:].partition("/")
         is_form = self.headers["content-type"] == "application/x-www-form-urlencoded"
         self.form = dict(urllib.parse.parse_qsl(self.body.decode())) if is_form else {}
+        mock.travel(self)
         with mock.lock:
             mock.requests.append(self)
             fault = "drop" if len(self.body) < size else mock.fault(self)
@@ -189,6 +190,7 @@ class Mock:
         self.lag_s = lambda key: 0  # until a listing shows the object
         self.order = str  # a listing is sorted by this function of the name
         self.fault = lambda request: None
+        self.travel = lambda request: None  # may block, without holding up other requests
         self.lock = threading.Lock()
         self.server = Server(address, Request)
         self.server.mock = self

@@ -4,6 +4,8 @@
 #include "base/clock.h"
 #include "base/seed.h"
 
+#include <sys/param.h>
+
 #define ID_BYTES  8
 #define ROW_BYTES 32
 #define SETTLE_MS 2000
@@ -128,22 +130,25 @@ static err encode(const struct archive_root *self, struct buf *content)
     return OK;
 }
 
-err archive_root_load(struct archive_root *self, struct archive *archive)
+static err load_version(struct archive_root *self, struct archive *archive,
+                        const struct archive_name *name)
 {
     struct archive_head head;
-    AUTO(archive_names_done) struct archive_names versions = {0};
     AUTO(buf_done) struct buf content = {0};
+    TRY(archive_get(archive, name, &content, &head));
+    if (archive_root_decode(self, buf_bytes(&content)).code)
+        return archive_blame(archive, ERR_CORRUPT, name, "is damaged: it is no root record");
+    self->identity.version = name->number;
+    return OK;
+}
+
+err archive_root_load(struct archive_root *self, struct archive *archive)
+{
+    AUTO(archive_names_done) struct archive_names versions = {0};
     self->identity = (struct archive_identity){0};
     self->count = 0;
     TRY(archive_list(archive, 0, ARCHIVE_ROOT, &versions));
-    if (versions.count == 0)
-        return OK;
-    const struct archive_name *newest = &versions.items[versions.count - 1];
-    TRY(archive_get(archive, newest, &content, &head));
-    if (archive_root_decode(self, buf_bytes(&content)).code)
-        return archive_blame(archive, ERR_CORRUPT, newest, "is damaged: it is no root record");
-    self->identity.version = newest->number;
-    return OK;
+    return versions.count ? load_version(self, archive, &versions.items[versions.count - 1]) : OK;
 }
 
 err archive_root_store(struct archive_root *self, struct archive *archive)
@@ -159,33 +164,45 @@ err archive_root_store(struct archive_root *self, struct archive *archive)
     return OK;
 }
 
+/* A late listing may lack the version that is known to exist. */
+static err load_again(struct archive_root *self, struct archive *archive)
+{
+    const struct archive_name known = {.kind = ARCHIVE_ROOT,
+                                       .number = MAX(self->identity.version, 1)};
+    TRY(archive_root_load(self, archive));
+    return self->identity.id ? OK : load_version(self, archive, &known);
+}
+
 /* If a bucket ignores If-None-Match, archivers that start together each write the first version.
- * They wait for the last of those puts, so that all bind to its ID. */
-static err load_settled(struct archive_root *self, struct archive *archive)
+ * They wait for the last of those puts, so that all bind to its ID. Its writer then goes first:
+ * the others would overwrite the start of its timeline, or the retention that it records. */
+static err load_settled(struct archive_root *self, struct archive *archive, uint64_t own_id)
 {
     bool is_new = self->count == 0;
     if (!is_new || !objects_place_is_url(objects_place(archive->objects)))
         return OK;
-    if (!objects_wait_until(archive->objects, clock_mono_ms() + SETTLE_MS))
+    uint64_t settled_ms = clock_mono_ms() + SETTLE_MS;
+    if (!objects_wait_until(archive->objects, settled_ms))
         return archive_fail(archive, ERR_CANCELED, "the program is stopping");
-    const struct archive_identity seen = self->identity;
-    TRY(archive_root_load(self, archive));
-    if (!self->identity.id) /* the listing is late */
-        self->identity = seen;
+    do
+        TRY(load_again(self, archive));
+    while (self->count == 0 && self->identity.id != own_id &&
+           objects_await_listing(archive->objects, settled_ms));
     return OK;
 }
 
 err archive_root_open(struct archive_root *self, struct archive *archive)
 {
+    uint64_t own_id = 0;
     TRY(archive_confirm(archive));
     TRY(archive_root_load(self, archive));
     if (!self->identity.id && !archive->identity.id) {
-        self->identity.id = seed_new() | 1;
+        self->identity.id = own_id = seed_new() | 1;
         err e = archive_root_store(self, archive);
         TRY(err_is(e, ERR_EXISTS) ? archive_root_load(self, archive) : e);
     }
     if (!archive->identity.id) {
-        TRY(load_settled(self, archive));
+        TRY(load_settled(self, archive, own_id));
         archive->identity = self->identity;
     }
     if (!self->identity.id || self->identity.id != archive->identity.id)

@@ -248,14 +248,17 @@ static err resume_newest(struct follow_resume *self, const struct archive_root *
     return OK;
 }
 
-/* In a bucket, an archiver that has just started needs a few seconds to begin the first one. */
+/* In a bucket, the first one begins a few seconds after the root record. */
 static err await_any_timeline(struct follow_resume *self)
 {
     AUTO(archive_names_done) struct archive_names starts = {0};
+    AUTO(archive_names_done) struct archive_names roots = {0};
     uint64_t since_ms = clock_mono_ms();
+    TRY(archive_list(&self->archive, 0, ARCHIVE_ROOT, &roots));
     do
         TRY(archive_timelines(&self->archive, &starts));
-    while (starts.count == 0 && objects_await_listing(self->archive.objects, since_ms));
+    while (starts.count == 0 && roots.count > 0 &&
+           objects_await_listing(self->archive.objects, since_ms));
     return starts.count ? OK : refuse_new_timeline(self);
 }
 

@@ -4,9 +4,12 @@
 
 The case ceph runs only if it is named.
 """
+import itertools
 import random
 import shutil
 import sys
+import threading
+import time
 
 from harness import s3
 from harness.archives import Archive, History, check_restore
@@ -17,7 +20,7 @@ from harness.origins import wait_one_history
 from harness.programs import run
 from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
-from harness.waiting import wait_for
+from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, CTL, UTL, BACKUP, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
@@ -103,6 +106,41 @@ def a_late_first_record(cluster):
     start_together(archive, cluster, 2)
 
 
+def race(first, second):
+    """Starts two archivers with these arguments, whose first puts leave together. The second one's puts are slower."""
+    def travel(request):
+        if request.command == "PUT":
+            if request.key.startswith("root/") and not mock.objects:
+                together.wait()
+            time.sleep(0.8 if "SLOW" in request.headers["authorization"] else 0.6)
+
+    mock, together = s3.Mock(), threading.Barrier(2, timeout=PATIENCE_S)
+    mock.heeds_conditions, mock.travel, mock.secrets["SLOW"] = False, travel, s3.SECRET
+    archive = Archive(BACKUP, "s3://backups", mock.settings)
+    followers = [archive.follow(*first, ALERT), archive.follow(*second, ALERT, environment={"AWS_ACCESS_KEY_ID": "SLOW"})]
+    for follower in followers:
+        follower.wait_for_log("the retention is recorded")
+        follower.wait_healthy()
+    for follower in followers:
+        follower.stop()
+    return archive, followers
+
+
+def a_race_for_the_retention(cluster):
+    archive, _ = race([cluster.endpoints(), "--keep=30d"], [cluster.endpoints()])
+    later = archive.follow(cluster.endpoints())
+    assert '"seconds":%d' % (30 * 86400) in later.wait_for_log("the retention is recorded"), later.log_text()
+    later.stop()
+
+
+def a_race_of_two_clusters(cluster):
+    with Cluster(ETCD) as other:
+        archive, followers = race([cluster.endpoints()], [other.endpoints()])
+    assert [span[:2] for span in archive.spans()] == [(1, "restorable"), (2, "restorable")]
+    began = [len(follower.log_lines("began a timeline")) for follower in followers]
+    assert began == [1, 1], [follower.log_text() for follower in followers]
+
+
 def while_the_id_settles(cluster):
     def start(mock):
         archive = Archive(BACKUP, "s3://backups", mock.settings)
@@ -131,6 +169,34 @@ def an_unlisted_first_record(cluster):
     follower = Archive(BACKUP, "s3://backups", mock.settings).follow(cluster.endpoints())
     follower.wait_for_log("took a base")
     follower.kill()
+
+
+def an_unlisted_rival_record(cluster):
+    """Another archiver's record replaces the first, and is not listed yet when the first one's wait ends."""
+    def replace(request):
+        """The first listing after its put has shown the archiver its own record."""
+        if first in mock.objects and request.query.get("prefix") == "root/" and next(listings) == 2:
+            mock.objects[first] = s3.Stored(rival.content, rival.headers)
+            mock.lag_s = lambda key: 2 * (key == first)
+
+    other = s3.Mock()
+    follower = Archive(BACKUP, "s3://backups", other.settings).follow(cluster.endpoints())
+    first = wait_for(lambda: names(other, "root/"), follower.log_text)[0]
+    follower.kill()
+    mock, rival, listings = s3.Mock(), other.objects[first], itertools.count(1)
+    mock.heeds_conditions, mock.fault = False, replace
+    follower = Archive(BACKUP, "s3://backups", mock.settings).follow(cluster.endpoints())
+    follower.wait_for_log("took a base")
+    assert mock.objects[first].content == rival.content
+    follower.stop()
+
+
+def a_base_for_an_empty_bucket(cluster):
+    """A mistyped place is refused after one look in each attempt."""
+    mock = s3.Mock()
+    refusal = Archive(BACKUP, "s3://backups", mock.settings).run("base", "--endpoints", cluster.endpoints(), status=1)
+    assert "only an archiver begins one" in refusal.stderr and not mock.objects, refusal.stderr
+    assert len(mock.requests) <= 16, len(mock.requests)
 
 
 def retire_and_return(successor_disk):
@@ -199,8 +265,9 @@ def ceph(cluster):
 
 def main():
     with Cluster(ETCD) as cluster:
-        cases = [late_and_old_listings, ignored_conditions, a_late_first_record, while_the_id_settles,
-                 an_unlisted_first_record, a_retired_site_returns]
+        cases = [late_and_old_listings, ignored_conditions, a_late_first_record, a_race_for_the_retention,
+                 a_race_of_two_clusters, while_the_id_settles, an_unlisted_first_record, an_unlisted_rival_record,
+                 a_base_for_an_empty_bucket, a_retired_site_returns]
         run_cases(cases + [ceph] * bool(CASES), cluster, only=CASES)
 
 
