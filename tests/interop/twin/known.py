@@ -10,6 +10,7 @@ from story import OUTAGES, STOP_S
 
 SETTLE_S = 6  # a member counts as healthy again so long after its trouble
 SESSION_TTL_S = 10
+PEER_TIMEOUT_S = 5  # a connection between members ends after so long a silence
 TRIES_S = 3  # Go's client needs about so long for its 100 tries
 SICKNESSES = (*OUTAGES, "deaf", "cut-link", "hung-disk", "full-disk")
 
@@ -75,6 +76,13 @@ def a_risky_change_is_refused(row, call):
                for count in range(len(others) + 1) for earlier in itertools.combinations(others, count))
 
 
+def a_thawed_member_refuses_a_learner(row, call):
+    """The call has waited at that member. Both servers want connections of 5 s, but etcd seldom knows yet of their end."""
+    return row.kind in ("add-learner", "grow") and "unhealthy cluster" in call.error and any(
+        t.kind == "frozen" and t.seconds > PEER_TIMEOUT_S and set(t.members) & set(row.caller.members) and
+        call.began < t.end <= call.ended for t in row.story.troubles)
+
+
 def a_voter_is_added_beside_a_full_disk(row):
     """etcd's member has exited by then, so etcd refuses. Ours still writes into space that it had reserved."""
     return [(call.began, t.end + SETTLE_S) for command, call in row.other_commands("add-voter") for t in row.story.troubles
@@ -114,7 +122,8 @@ def a_renewal_awaits_a_congested_quorum(row, call):
 
 
 CALL_RULES = (a_removed_member_ends_its_calls, a_risky_change_is_refused, both_say_no_leader, another_learner_came_first,
-              a_hung_leader_has_handed_over, no_lease_is_renewed_without_a_quorum, a_renewal_awaits_a_congested_quorum)
+              a_hung_leader_has_handed_over, no_lease_is_renewed_without_a_quorum, a_renewal_awaits_a_congested_quorum,
+              a_thawed_member_refuses_a_learner)
 
 
 def excused_times(row):

@@ -112,6 +112,19 @@ def only_a_risk_excuses_a_refusal():
     assert not is_excused(3, (), add, ("add-learner", 0))
 
 
+def only_a_long_freeze_excuses_a_refused_learner():
+    def is_excused(kind, seconds, asked, ended):
+        def play(error):
+            return Journal("ended\t60\ncall\tat2 put\t1\t1\t\ncall\toperator0 add-learner\t3\t%d\t%s\n" % (ended, error))
+
+        story = Story(3, (Trouble(kind, (0,), 2, seconds),), WRITER, (Command("add-learner", asked, 3),))
+        return "failures" not in worse(story, play("unhealthy cluster"), play(""))
+
+    assert is_excused("frozen", 9, ALL, 12)
+    assert not any((is_excused("frozen", 3, ALL, 12), is_excused("frozen", 9, (1,), 12), is_excused("frozen", 9, ALL, 4),
+                    is_excused("dead", 9, ALL, 12)))
+
+
 def a_refusal_by_etcd_is_a_failure():
     story = Story(3, (Trouble("dead", (0, 1), 1, 5),), WRITER, (Command("add-voter", ALL, 2),))
     assert not worse(story, journal(story, [], ["timeout"]), journal(story, [], ["unhealthy cluster"]))
@@ -132,4 +145,4 @@ if __name__ == "__main__":
                a_removal_excuses_only_the_time_after_it, a_removal_by_etcd_alone_ends_the_comparison,
                a_stop_excuses_one_second, only_a_stop_that_costs_the_quorum_is_excused, only_a_risk_excuses_a_refusal,
                only_a_congested_leader_excuses_a_renewal, only_a_needed_full_disk_excuses_a_new_voter,
-               needless_elections_and_a_late_release_are_found])
+               only_a_long_freeze_excuses_a_refused_learner, needless_elections_and_a_late_release_are_found])
