@@ -417,8 +417,8 @@ static bool watch_once(struct watcher *watcher, struct follow_complaints *compla
         follow_complain(complaints, &follow_metrics.cluster_errors, "cannot follow the cluster",
                         self.link.failure);
     else
-        e = follow_complain_of_archive(complaints, e, "cannot use the archive",
-                                       &watcher->resume.archive);
+        (void)follow_complain_of_archive(complaints, e, "cannot use the archive",
+                                         &watcher->resume.archive);
     if (self.link.lacks_v2) /* also if the probe has failed for that reason */
         atomic_store(&watcher->follow->lacks_v2, true);
     link_done(&self.link);
