@@ -124,9 +124,10 @@ static err read_aligned(int fd, size_t block, uint8_t *to, size_t len, uint64_t 
     const size_t most = DIRECT_READ_BYTES_MAX;
     const size_t blocks = (offset % block + len) / block + 1;
     const size_t chunk = blocks < most / block ? blocks * block : most;
-    /* glibc 2.36 seldom reuses a freed block of aligned_alloc, so a scrub would grow the heap. */
-    uint8_t *memory = malloc(chunk + block);
-    CHECK(memory);
+    /* Not from the heap: glibc keeps a freed block in the arena of each worker that has read. */
+    uint8_t *memory =
+        mmap(NULL, chunk + block, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    CHECK(memory != MAP_FAILED);
     uint8_t *bounce = memory + (block - (uintptr_t)memory % block);
     size_t done = 0;
     err e = OK;
@@ -150,7 +151,7 @@ static err read_aligned(int fd, size_t block, uint8_t *to, size_t len, uint64_t 
         if ((size_t)n < chunk)
             break; /* the end of the file */
     }
-    free(memory);
+    (void)munmap(memory, chunk + block);
     if (err_ok(e))
         *ret_len = done;
     return e;

@@ -4,6 +4,7 @@
 #include "base/map_guard.h"
 #include "io/marker.h"
 
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -84,6 +85,23 @@ static void what_is_written_in_pieces_reads_back(void **state)
     assert_ok(io_map(fs, file, IO_MAP_READ, 0, 4096, &address));
     assert_memory_equal((uint8_t *)address + 5, bytes, 4091);
     io_unmap(fs, address, 4096);
+    io_close(fs, file);
+}
+
+static void reading_the_device_leaves_the_heap_as_it_was(void **state)
+{
+    static uint8_t bytes[1 << 20];
+    int file = file_make(*state, "a");
+    struct iovec all = {bytes, sizeof(bytes)};
+    assert_ok(io_write(fs, file, &all, 1, 0));
+    assert_ok(io_sync_data(fs, file));
+    size_t before = mallinfo2().arena;
+    for (int i = 0; i < 3; i++) { /* glibc maps the first large block, and keeps later ones */
+        size_t len = 0;
+        assert_ok(io_read_device(fs, file, bytes, sizeof(bytes), 0, &len));
+        assert_int_equal(len, sizeof(bytes));
+    }
+    assert_in_range(mallinfo2().arena, 0, before + sizeof(bytes) / 4);
     io_close(fs, file);
 }
 
@@ -228,6 +246,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         T(what_is_written_in_pieces_reads_back),
+        T(reading_the_device_leaves_the_heap_as_it_was),
         T(names_are_listed_in_order),
         T(errors_have_names),
         T(a_fifo_is_no_file_and_holds_up_nobody),
