@@ -179,7 +179,7 @@ static err load_again(struct archive_root *self, struct archive *archive)
 static err load_settled(struct archive_root *self, struct archive *archive, uint64_t own_id)
 {
     bool is_new = self->count == 0;
-    if (!is_new || !objects_place_is_url(objects_place(archive->objects)))
+    if (!is_new || objects_are_exclusive(archive->objects))
         return OK;
     uint64_t settled_ms = clock_mono_ms() + SETTLE_MS;
     if (!objects_wait_until(archive->objects, settled_ms))
@@ -199,7 +199,7 @@ err archive_root_open(struct archive_root *self, struct archive *archive)
     if (!self->identity.id && !archive->identity.id) {
         self->identity.id = own_id = seed_new() | 1;
         err e = archive_root_store(self, archive);
-        TRY(err_is(e, ERR_EXISTS) ? archive_root_load(self, archive) : e);
+        TRY(err_is(e, ERR_EXISTS) ? load_again(self, archive) : e);
     }
     if (!archive->identity.id) {
         TRY(load_settled(self, archive, own_id));

@@ -225,6 +225,7 @@ static err publish(const struct s3_upload *self, struct call *call)
         const struct s3_message plain = call->request.message;
         s3_message_add(&call->request.message, "if-none-match", "*");
         err result = send_last(self, call);
+        self->base.objects->heeds_conditions |= err_is(result, ERR_EXISTS);
         if (!err_is(result, ERR_UNSUPPORTED))
             return result;
         call->request.message = plain;

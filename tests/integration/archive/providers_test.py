@@ -143,6 +143,7 @@ def a_race_of_two_clusters(cluster):
 
 def while_the_id_settles(cluster):
     def start(mock):
+        mock.heeds_conditions = False
         archive = Archive(BACKUP, "s3://backups", mock.settings)
         follower = archive.follow(cluster.endpoints())
         wait_for(lambda: names(mock, "root/"), follower.log_text)
@@ -161,6 +162,20 @@ def while_the_id_settles(cluster):
     follower.wait_healthy()
     assert not follower.metric("gaps_total"), follower.log_text()
     follower.stop()
+
+
+def a_heeded_condition_needs_no_wait(cluster):
+    """So no archiver without the key can overtake the first. A wait would end with a third listing."""
+    def count(request):
+        if request.query.get("prefix") == "root/" and not any(name.endswith("/start") for name in mock.objects):
+            listings.append(list(mock.objects))
+
+    mock, listings = s3.Mock(), []
+    mock.fault = count
+    follower = Archive(BACKUP, "s3://backups", mock.settings).follow(cluster.endpoints())
+    follower.wait_for_log("took a base")
+    follower.stop()
+    assert listings == [[], ["root/0000000001"]], listings
 
 
 def an_unlisted_first_record(cluster):
@@ -266,8 +281,8 @@ def ceph(cluster):
 def main():
     with Cluster(ETCD) as cluster:
         cases = [late_and_old_listings, ignored_conditions, a_late_first_record, a_race_for_the_retention,
-                 a_race_of_two_clusters, while_the_id_settles, an_unlisted_first_record, an_unlisted_rival_record,
-                 a_base_for_an_empty_bucket, a_retired_site_returns]
+                 a_race_of_two_clusters, while_the_id_settles, a_heeded_condition_needs_no_wait, an_unlisted_first_record,
+                 an_unlisted_rival_record, a_base_for_an_empty_bucket, a_retired_site_returns]
         run_cases(cases + [ceph] * bool(CASES), cluster, only=CASES)
 
 
