@@ -51,7 +51,7 @@ MUST err archive_confirm(struct archive *self);
 /* Fails with ERR_EXISTS only for a start or a root record: every other name is taken only if an
  * earlier attempt has succeeded unnoticed, or another archiver has merged the same revisions.
  * Waits a few seconds until a bucket lists a start, a root record or a base. Puts a bucket's first
- * root record twice, so that objects_are_exclusive can tell. */
+ * root record twice, so that objects_heeds_conditions can tell. */
 MUST err archive_put(struct archive *self, const struct archive_name *name, struct bytes object);
 /* One object, without its parts. Replaces the bytes in `content`. */
 MUST err archive_get(struct archive *self, const struct archive_name *name, struct buf *content,

@@ -178,9 +178,16 @@ static err load_again(struct archive_root *self, struct archive *archive)
  * the others would overwrite the start of its timeline, or the retention that it records. */
 static err load_settled(struct archive_root *self, struct archive *archive, uint64_t own_id)
 {
-    bool is_new = self->count == 0;
-    if (!is_new || objects_are_exclusive(archive->objects))
+    AUTO(archive_names_done) struct archive_names starts = {0};
+    AUTO(archive_names_done) struct archive_names bases = {0};
+    if (self->count || !objects_place_is_url(objects_place(archive->objects)) ||
+        (self->identity.id == own_id && objects_heeds_conditions(archive->objects)))
         return OK;
+    TRY(archive_timelines(archive, &starts));
+    if (starts.count)
+        TRY(archive_list(archive, starts.items[starts.count - 1].timeline, ARCHIVE_BASE, &bases));
+    if (bases.count) /* not new: its root record has expired, and a wait could cost changes */
+        return load_again(self, archive);
     uint64_t settled_ms = clock_mono_ms() + SETTLE_MS;
     if (!objects_wait_until(archive->objects, settled_ms))
         return archive_fail(archive, ERR_CANCELED, "the program is stopping");

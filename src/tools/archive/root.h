@@ -50,8 +50,8 @@ MUST err archive_root_decode(struct archive_root *self, struct bytes content);
 /* Reads the newest version. The identity stays zero if there is none. */
 MUST err archive_root_load(struct archive_root *self, struct archive *archive);
 /* The same, and binds the handle to that identity. Writes the first version if there is none.
- * Binding to a new archive takes two seconds, unless its objects are known to be exclusive. If
- * another archiver has begun it, that wait lasts until the first row, or OBJECTS_LAG_MS more. */
+ * Binding to a new archive in a bucket takes two seconds, unless this call has written the ID and
+ * the server heeds If-None-Match. If another has, it waits up to OBJECTS_LAG_MS more for a row. */
 MUST err archive_root_open(struct archive_root *self, struct archive *archive);
 /* Writes the next version. Fails also: ERR_EXISTS. */
 MUST err archive_root_store(struct archive_root *self, struct archive *archive);

@@ -74,9 +74,9 @@ bool objects_lacks_keys(const struct objects *self)
     return self->lacks_keys;
 }
 
-bool objects_are_exclusive(const struct objects *self)
+bool objects_heeds_conditions(const struct objects *self)
 {
-    return !objects_place_is_url(self->place) || self->heeds_conditions;
+    return self->heeds_conditions;
 }
 
 const char *objects_place(const struct objects *self)

@@ -92,9 +92,8 @@ void objects_pin_key(struct objects *self, const uint64_t *id);
 const char *objects_place(const struct objects *self);
 
 MUST err objects_put(struct objects *self, const char *name, struct bytes content);
-/* Whether only one of two puts under one name can succeed. A bucket counts once its server has
- * refused a put of this handle for that reason. */
-bool objects_are_exclusive(const struct objects *self);
+/* Whether a server has refused a put of this handle by If-None-Match. */
+bool objects_heeds_conditions(const struct objects *self);
 
 /* A put in pieces. The handle may serve other calls meanwhile. An upload to S3 holds up to 8 MiB.
  * After an error, only objects_upload_free is allowed. ERR_EXISTS comes from the finish, and so

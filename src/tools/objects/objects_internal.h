@@ -10,7 +10,7 @@ struct objects {
     char *place;
     void *state; /* the kind's; NULL until `open` has succeeded */
     bool lacks_keys;
-    bool heeds_conditions; /* a server has refused a put, because its name was taken */
+    bool heeds_conditions;
     uint64_t last_key;
     const uint64_t *pinned_key;
     char failure[1024];

@@ -178,6 +178,47 @@ def a_heeded_condition_needs_no_wait(cluster):
     assert listings == [[], ["root/0000000001"]], listings
 
 
+def a_refused_id_goes_second(cluster):
+    """The second archiver finds no ID in a late listing, and then sees it before its writer does."""
+    def delay_listing(request):
+        is_second = "SECOND" in request.headers["authorization"]
+        if is_second and request.query.get("prefix") == "root/":
+            looks.append(request)
+        is_hidden = len(looks) < (2 if is_second else 4)
+        mock.lag_s = lambda key: PATIENCE_S * is_hidden
+
+    mock, looks = s3.Mock(), []
+    mock.fault, mock.secrets["SECOND"] = delay_listing, s3.SECRET
+    archive = Archive(BACKUP, "s3://backups", mock.settings)
+    first = archive.follow(cluster.endpoints())
+    wait_for(lambda: names(mock, "root/"), first.log_text)
+    second = archive.follow(cluster.endpoints(), environment={"AWS_ACCESS_KEY_ID": "SECOND"})
+    for follower in first, second:
+        follower.wait_healthy()
+        follower.stop()
+    assert not second.log_lines("began a timeline"), second.log_text()
+
+
+def an_expired_record_needs_no_wait(cluster):
+    """Only the ID is left. A compaction during a wait would cost revisions, and a wait would list again and again."""
+    def count(request):
+        if request.query.get("prefix") == "root/" and not follower.log_lines("resuming"):
+            listings.append(request)
+
+    mock, listings = s3.Mock(), []
+    archive = Archive(BACKUP, "s3://backups", mock.settings)
+    earlier = archive.follow(cluster.endpoints())
+    earlier.wait_for_log("took a base")
+    earlier.stop()
+    for name in names(mock, "root/")[1:]:
+        del mock.objects[name]
+    with mock.lock:
+        mock.fault, follower = count, archive.follow(cluster.endpoints())
+    follower.wait_for_log("resuming")
+    follower.stop()
+    assert len(listings) == 2, follower.log_text()
+
+
 def an_unlisted_first_record(cluster):
     mock = s3.Mock()
     mock.heeds_conditions, mock.lag_s = False, lambda key: 12 * key.startswith("root/")
@@ -281,8 +322,9 @@ def ceph(cluster):
 def main():
     with Cluster(ETCD) as cluster:
         cases = [late_and_old_listings, ignored_conditions, a_late_first_record, a_race_for_the_retention,
-                 a_race_of_two_clusters, while_the_id_settles, a_heeded_condition_needs_no_wait, an_unlisted_first_record,
-                 an_unlisted_rival_record, a_base_for_an_empty_bucket, a_retired_site_returns]
+                 a_race_of_two_clusters, while_the_id_settles, a_heeded_condition_needs_no_wait, a_refused_id_goes_second,
+                 an_expired_record_needs_no_wait, an_unlisted_first_record, an_unlisted_rival_record,
+                 a_base_for_an_empty_bucket, a_retired_site_returns]
         run_cases(cases + [ceph] * bool(CASES), cluster, only=CASES)
 
 
