@@ -141,9 +141,8 @@ err archive_put(struct archive *self, const struct archive_name *name, struct by
     char text[ARCHIVE_NAME_BYTES];
     TRY(archive_confirm(self));
     err e = objects_put(self->objects, archive_name_text(name, text), object);
-    if (err_ok(e) && name->kind == ARCHIVE_ROOT && name->number == 1 &&
-        objects_place_is_url(objects_place(self->objects)))
-        (void)err_ok(objects_put(self->objects, text, object));
+    if (err_ok(e) && name->kind == ARCHIVE_ROOT && name->number == 1)
+        objects_probe_conditions(self->objects, text, object);
     if (err_ok(e) || err_is(e, ERR_EXISTS))
         await_listed(self, name);
     if (!err_is(e, ERR_EXISTS) || name->kind == ARCHIVE_START || name->kind == ARCHIVE_ROOT)

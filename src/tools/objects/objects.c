@@ -221,6 +221,16 @@ err objects_put(struct objects *self, const char *name, struct bytes content)
     return err_is(result, ERR_AGAIN) ? ERR_IO : result;
 }
 
+void objects_probe_conditions(struct objects *self, const char *name, struct bytes content)
+{
+    AUTO(objects_upload_freep) struct objects_upload *upload = NULL;
+    if (!objects_place_is_url(self->place) || !err_ok(objects_upload_new(self, name, &upload)))
+        return;
+    upload->is_probe = true;
+    self->heeds_conditions = err_ok(objects_upload_write(upload, content)) &&
+                             err_is(objects_upload_finish(upload), ERR_EXISTS);
+}
+
 static err decrypt_piece(void *decryptor, struct bytes piece)
 {
     return decryptor_take(decryptor, piece);

@@ -92,7 +92,10 @@ void objects_pin_key(struct objects *self, const uint64_t *id);
 const char *objects_place(const struct objects *self);
 
 MUST err objects_put(struct objects *self, const char *name, struct bytes content);
-/* Whether a server has refused a put of this handle by If-None-Match. */
+/* Repeats the put of a small object that exists, to learn whether the server heeds If-None-Match.
+ * Sends one request, and gives up after two seconds of silence. Does nothing in a folder. */
+void objects_probe_conditions(struct objects *self, const char *name, struct bytes content);
+/* Whether the server has refused the last probe because of that header. */
 bool objects_heeds_conditions(const struct objects *self);
 
 /* A put in pieces. The handle may serve other calls meanwhile. An upload to S3 holds up to 8 MiB.

@@ -20,6 +20,7 @@ struct objects {
 struct objects_upload {
     struct objects *objects;
     char name[OBJECTS_NAME_BYTES_MAX + 1];
+    bool is_probe;     /* of objects_probe_conditions */
     bool is_encrypted; /* a kind sees only the result */
     struct encryptor encryptor;
 };

@@ -225,7 +225,6 @@ static err publish(const struct s3_upload *self, struct call *call)
         const struct s3_message plain = call->request.message;
         s3_message_add(&call->request.message, "if-none-match", "*");
         err result = send_last(self, call);
-        self->base.objects->heeds_conditions |= err_is(result, ERR_EXISTS);
         if (!err_is(result, ERR_UNSUPPORTED))
             return result;
         call->request.message = plain;
@@ -239,6 +238,13 @@ static err publish(const struct s3_upload *self, struct call *call)
     TRY(send_last(self, call));
     bucket->lacks_conditions = true;
     return OK;
+}
+
+static err probe_conditions(struct call *call)
+{
+    s3_message_add(&call->request.message, "if-none-match", "*");
+    call->request.only_once = true;
+    return call_send(call);
 }
 
 static err s3_upload_finish(struct objects_upload *base)
@@ -257,7 +263,7 @@ static err s3_upload_finish(struct objects_upload *base)
         describe_object(self, &call.request.message);
         attach_body(&call, buf_bytes(&self->part));
     }
-    err result = publish(self, &call);
+    err result = base->is_probe ? probe_conditions(&call) : publish(self, &call);
     if (err_is(result, ERR_EXISTS))
         call.request.reason = "it exists already";
     TRY(call_report(&call, "write", result));

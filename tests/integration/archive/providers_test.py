@@ -178,6 +178,23 @@ def a_heeded_condition_needs_no_wait(cluster):
     assert listings == [[], ["root/0000000001"]], listings
 
 
+def a_failed_probe_is_not_repeated(cluster):
+    """Its repeats would outlast the wait of the other archivers, and of an archive whose root record has expired."""
+    for failure in "stall", s3.error(500, "InternalError"):
+        def fail(request, failure=failure):
+            if request.command == "PUT" and request.key == "root/0000000001" and request.key in mock.objects:
+                probes.append(request)
+                return failure
+            return None
+
+        mock, probes = s3.Mock(), []
+        mock.fault = fail
+        follower = Archive(BACKUP, "s3://backups", mock.settings).follow(cluster.endpoints())
+        follower.wait_for_log("took a base")
+        follower.stop()
+        assert len(probes) == 1, (len(probes), follower.log_text())
+
+
 def a_refused_id_goes_second(cluster):
     """The second archiver finds no ID in a late listing, and then sees it before its writer does."""
     def delay_listing(request):
@@ -322,9 +339,9 @@ def ceph(cluster):
 def main():
     with Cluster(ETCD) as cluster:
         cases = [late_and_old_listings, ignored_conditions, a_late_first_record, a_race_for_the_retention,
-                 a_race_of_two_clusters, while_the_id_settles, a_heeded_condition_needs_no_wait, a_refused_id_goes_second,
-                 an_expired_record_needs_no_wait, an_unlisted_first_record, an_unlisted_rival_record,
-                 a_base_for_an_empty_bucket, a_retired_site_returns]
+                 a_race_of_two_clusters, while_the_id_settles, a_heeded_condition_needs_no_wait,
+                 a_failed_probe_is_not_repeated, a_refused_id_goes_second, an_expired_record_needs_no_wait,
+                 an_unlisted_first_record, an_unlisted_rival_record, a_base_for_an_empty_bucket, a_retired_site_returns]
         run_cases(cases + [ceph] * bool(CASES), cluster, only=CASES)
 
 
