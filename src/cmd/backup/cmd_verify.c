@@ -185,13 +185,12 @@ static void verify_present(struct verifying *self)
         (void)fprintf(stderr, "Warning: %s\n", text);
 }
 
-static void verify_past(struct verifying *self)
+static void verify_past(struct verifying *self, uint32_t newest)
 {
     struct reading *reading = &self->reading;
     const struct archive_catalog *catalog = &reading->catalog;
     AUTO(archive_past_done) struct archive_past past = {0};
-    (void)check(self, archive_past_load(&past, &reading->archive, &reading->root,
-                                        catalog->timelines[catalog->count - 1].number));
+    (void)check(self, archive_past_load(&past, &reading->archive, &reading->root, newest));
     for (size_t i = 0; i < past.count; i++) {
         const struct archive_period *period = &past.periods[i];
         const struct archive_root_row *row = archive_root_row_of(&reading->root, period->timeline);
@@ -214,7 +213,7 @@ static int verify_all(struct verifying *self)
     size_t bases = 0, changes = 0;
     verify_root(self);
     verify_present(self);
-    verify_past(self);
+    verify_past(self, newest->number);
     for (size_t i = 0; i < catalog->count; i++) {
         const struct archive_timeline *timeline = &catalog->timelines[i];
         verify_spans(self, timeline, timeline == newest);

@@ -53,14 +53,17 @@ static int choose_by_revision(struct snapshot_goal *self, struct reading *readin
 }
 
 /* The last timeline before this one that is of another cluster or history; NULL. One that its own
- * follower has left for this one does not count. With counts_copies, any of the same history
- * does: after copied or reverted disks, either may be the original's. */
+ * follower has left for this one, or that was undone before, does not count. With counts_copies,
+ * any of the same history does: after copied or reverted disks, either may be the original's. */
 static const struct archive_timeline *
 other_cluster(struct reading *reading, const struct archive_timeline *timeline, bool counts_copies)
 {
     struct archive_root_row own = reading_owner(reading, timeline);
+    const uint64_t begun_ms = timeline->first_ms;
     while (timeline > reading->catalog.timelines) {
         const struct archive_root_row earlier = reading_owner(reading, --timeline);
+        if (timeline->undone_ms && timeline->undone_ms <= begun_ms)
+            continue;
         bool differs = archive_owners_differ(earlier, own);
         bool is_copy =
             counts_copies && !differs && own.history_id && earlier.history_id == own.history_id;

@@ -128,6 +128,7 @@ static err add_periods(struct archive_past *self, const struct archive_past *bef
     AUTO(archive_names_done) struct archive_names starts = {0};
     TRY(archive_timelines(archive, &starts));
     uint64_t now_ms = archive_now_ms(), until_ms = now_ms;
+    uint32_t predecessor = 0;
     for (uint32_t number = newest; number; number = timeline_up_to(number - 1, &starts, root)) {
         const struct archive_root_row *row = archive_root_row_of(root, number);
         struct archive_period period = {number, row ? row->keep_ms : 0,
@@ -139,7 +140,10 @@ static err add_periods(struct archive_past *self, const struct archive_past *bef
             continue;
         self->periods = array_grow(self->periods, self->count, &self->cap, sizeof(period));
         self->periods[self->count++] = period;
+        if (predecessor && number > predecessor) /* it was undone, and that one went on */
+            continue;
         until_ms = MIN(until_ms, period.promised_ms);
+        predecessor = row ? row->predecessor : 0;
     }
     TRY(archive_confirm(archive)); /* the folder below a lost mount lists as empty */
     return OK;

@@ -1,10 +1,9 @@
 /* Finds timelines that were undone without a successor.
  *
- * If a restore is undone with the old data directories, the archiver begins a new timeline. Up to
- * 0.6.1 it went back to the old one, which then looks like a second cluster's. It is not, if the
- * old timeline stood still for the whole life of the later one, and an archiver has recorded that
- * one cluster turned into the other. Silence proves nothing: a stranger's archiver may have run
- * while the cluster was idle.
+ * If a restore is undone with the old data directories, the archiver goes back to the old timeline,
+ * which then looks like a second cluster's. It is not, if the old timeline stood still for the
+ * whole life of the later one, and an archiver has recorded that one cluster turned into the other.
+ * Silence proves nothing: a stranger's archiver may have run while the cluster was idle.
  *
  * Thread: the archive's. */
 #pragma once

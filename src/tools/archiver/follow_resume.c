@@ -51,7 +51,7 @@ static void begin_run(struct follow_resume *self, uint32_t timeline, int64_t run
     uint64_t history_id = timeline == self->mark.timeline ? self->mark.history_id : 0;
     self->mark = (struct follow_mark){self->mark.run + 1, timeline, run_after, *position,
                                       .history_id = history_id};
-    self->has_gap = self->is_contested = self->has_ended = false;
+    self->has_gap = self->is_contested = false;
 }
 
 static struct archive_position position_of(const struct link_probe *probe)
@@ -74,37 +74,6 @@ static err read_position(struct follow_resume *self, const struct archive_name *
 static err keep_name(void *newest, const struct archive_name *name)
 {
     *(struct archive_name *)newest = *name;
-    return OK;
-}
-
-static err keep_first_name(void *first, const struct archive_name *name)
-{
-    *(struct archive_name *)first = *name;
-    return ARCHIVE_ENOUGH;
-}
-
-/* Sets has_ended for the mark's timeline. Only a recorded successor ends it: two
- * quiet clusters that share an archive must stay rivals, or a restore would take the wrong one. */
-static err check_end(struct follow_resume *self, const struct archive_names *starts)
-{
-    struct archive *archive = &self->archive;
-    struct archive_name later = {0}, base = {0}, changes = {0};
-    uint32_t own = self->mark.timeline;
-    AUTO(archive_root_done) struct archive_root root = {0};
-    TRY(archive_root_load(&root, archive));
-    for (size_t i = starts->count; i-- > 0 && starts->items[i].timeline > own && !later.timeline;) {
-        uint32_t timeline = starts->items[i].timeline;
-        if (!archive_root_descends(&root, timeline, own))
-            continue;
-        TRY(archive_walk(archive, timeline, ARCHIVE_BASE, 0, keep_first_name, &later));
-        if (!later.timeline)
-            TRY(archive_walk(archive, timeline, ARCHIVE_CHANGES, 0, keep_first_name, &later));
-    }
-    if (!later.timeline)
-        return OK;
-    TRY(archive_walk(archive, own, ARCHIVE_BASE, 0, keep_name, &base));
-    TRY(archive_walk(archive, own, ARCHIVE_CHANGES, base.after, keep_name, &changes));
-    self->has_ended = base.time_ms < later.time_ms && changes.time_ms < later.time_ms;
     return OK;
 }
 
@@ -239,8 +208,6 @@ static err resume_newest(struct follow_resume *self, const struct archive_root *
             continue;
         self->mark.history_id = history_id;
         e = check_contest(self, root, starts);
-        if (err_ok(e))
-            e = check_end(self, starts);
         if (e.code)
             self->mark.timeline = 0;
         return e;
@@ -303,12 +270,6 @@ static err record_gap(struct follow_resume *self, const struct link_probe *probe
 
 err follow_resume_settle(struct follow_resume *self, struct link *link, struct link_probe *probe)
 {
-    /* The keeper has seen a later timeline while this follower could not reach the cluster. */
-    if (self->mark.timeline && atomic_load(&self->follow->wants_note)) {
-        AUTO(archive_names_done) struct archive_names starts = {0};
-        TRY(archive_timelines(&self->archive, &starts));
-        TRY(check_end(self, &starts));
-    }
     for (unsigned attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         if (!self->mark.timeline) {
             TRY(find_timeline(self, link, probe));
@@ -318,8 +279,6 @@ err follow_resume_settle(struct follow_resume *self, struct link *link, struct l
         if (!self->mark.timeline)
             continue;
         const char *doubt = follow_resume_doubt(&self->mark, probe);
-        if (!doubt && self->has_ended)
-            doubt = "a later timeline has replaced it: a restore may have been undone";
         /* An empty gap would let a restore pass from the old changes to unchecked new ones. */
         if (!doubt && self->has_gap && probe->revision == self->mark.position.revision)
             doubt = "the last archived revision cannot be compared";

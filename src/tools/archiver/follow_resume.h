@@ -4,8 +4,8 @@
  * A cluster can continue a position only if it has the same ID, no other history's ID, and neither
  * a lower revision nor a lower raft index. The watch then compares the events of that revision.
  *
- * A timeline has ended if it has stood still since a successor began. If its cluster returns,
- * because a restore is undone, it gets a new one. So one cluster's timelines never overlap in time.
+ * If a restore is undone with the old directories, the cluster goes on in its old timeline. A new
+ * one would begin at the present, and lack the changes from before the follower has connected.
  *
  * Thread: the watcher's. */
 #pragma once
@@ -19,7 +19,6 @@ struct follow_resume {
     struct follow_mark mark; /* of all that was queued; timeline 0: there is no position */
     uint32_t left_timeline;  /* the cluster does not continue this one, nor any before it */
     bool has_gap;            /* the cluster no longer has the revisions after the position */
-    bool has_ended;          /* the mark's timeline */
     /* The timeline that was found may be that of a second cluster with the same ID. */
     bool is_contested;
 };

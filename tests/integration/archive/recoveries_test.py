@@ -12,7 +12,7 @@ from pathlib import Path
 
 import grpc
 
-from harness.archives import DAY_NS, Archive, moment_between
+from harness.archives import DAY_NS, Archive, check_restore, keys_of, moment_between
 from harness.client import Client, channel_to
 from harness.cluster import Cluster
 from harness.faults import Orders
@@ -93,7 +93,7 @@ def open_site():
 
 
 def undo_with_the_old_directories():
-    """A second archiver never reaches the restored cluster, and must not go on with the first timeline."""
+    """A second archiver never reaches the restored cluster."""
     with open_site() as site:
         link = Relay(site.member)
         absent = site.follow(link.address)
@@ -103,11 +103,32 @@ def undo_with_the_old_directories():
         site.write(2)
         absent.wait_for_log("has begun a later timeline")
         site.put_back(aside)
-        site.write(3)
+        site.write(1)
         link.refusals = {}
-        absent.wait_for_log("resuming a timeline", '"timeline":3')
+        absent.wait_revision(site.revision)
         absent.stop()
-        site.check(2, 1, returned_in=3)
+        site.check(2, returned_in=1)
+
+
+def clients_return_before_the_archiver():
+    with open_site() as site:
+        aside = site.restore()
+        site.write(2)
+        site.follower.stop()
+        site.put_back(aside)
+        with Client(site.member) as client:
+            revision = client.put(b"brief").header.revision
+            keys = keys_of(client.get(b"a", end=b"z"))
+            client.delete(b"brief")
+        site.follower = site.follow()
+        site.follower.wait_revision(revision + 1)
+        check_restore(TOOLS, site.archive, revision, keys, "--rev", revision)
+        site.write(1)
+        site.follower.stop()
+        site.check(2, returned_in=1)
+
+        shutil.rmtree(site.archive.place + "/root")  # now nothing shows that the second timeline was a restore's
+        assert "may both cover" in site.archive.refusal()
 
 
 def a_replaced_host_wakes_up():
@@ -116,11 +137,29 @@ def a_replaced_host_wakes_up():
         aside = site.restore(bumps=False)
         site.write(2)
         site.put_back(aside)
-        site.write(3)
-        site.check(2, 1, returned_in=3)
+        site.write(1)
+        site.check(2, returned_in=1)
         site.restore()
-        site.write(4)
-        assert "Timeline 4" in site.archive.snapshot()
+        site.write(3)
+        assert "Timeline 3" in site.archive.snapshot()
+
+
+def an_undone_timeline_hides_no_loss():
+    """It began before the retention, and the timeline that was resumed loses a base within that."""
+    with open_site() as site:
+        aside = site.restore()
+        site.write(2)
+        site.put_back(aside)
+        site.write(1)
+        for day in 6, 9:
+            site.follower.set_clock(site.clock, day * DAY_NS)
+        site.archive.run("verify")
+        os.remove(site.archive.files("bases")[0])
+        assert "timeline 1 has lost the bases" in site.archive.run("verify", status=1).stderr
+        site.restore()
+        site.write(3)
+        wait_for(lambda: site.archive.files("promises", 3), site.follower.log_text)
+        assert "timeline 1 has lost the bases" in site.archive.run("verify", status=1).stderr
 
 
 def undo_with_a_salvage():
@@ -135,24 +174,6 @@ def undo_with_a_salvage():
         site.follower.stop()
         site.clock.set(clock_ns=8 * DAY_NS)
         assert "use --timeline" not in site.archive.snapshot()
-
-
-def an_archiver_has_gone_back():
-    """As those up to 0.6.1 did. This one does so because it cannot see the second timeline."""
-    with open_site() as site:
-        aside = site.restore()
-        site.write(2)
-        site.follower.stop()
-        site.put_back(aside)
-        hidden = shutil.move(site.archive.place + "/timelines/0002", site.archive.scratch)
-        site.follower = site.follow()
-        site.write(1)
-        site.follower.stop()
-        shutil.move(hidden, site.archive.place + "/timelines")
-        site.check(2, returned_in=1)
-
-        shutil.rmtree(site.archive.place + "/root")  # now nothing shows that the second timeline was a restore's
-        assert "may both cover" in site.archive.refusal()
 
 
 def the_past_outlives_a_restore():
@@ -267,7 +288,8 @@ def a_quiet_stranger_is_no_restore():
 
 
 if __name__ == "__main__":
-    leave(run_cases([undo_with_the_old_directories, a_replaced_host_wakes_up, undo_with_a_salvage,
-                     an_archiver_has_gone_back, the_past_outlives_a_restore, etcd_turns_into_coracle,
-                     restores_follow_a_time_as_etcd, a_restore_within_a_probe, a_quiet_stranger_is_no_restore],
+    leave(run_cases([undo_with_the_old_directories, clients_return_before_the_archiver, a_replaced_host_wakes_up,
+                     an_undone_timeline_hides_no_loss, undo_with_a_salvage, the_past_outlives_a_restore,
+                     etcd_turns_into_coracle, restores_follow_a_time_as_etcd, a_restore_within_a_probe,
+                     a_quiet_stranger_is_no_restore],
                     only=CASES))

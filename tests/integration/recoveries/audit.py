@@ -14,6 +14,10 @@ from harness.programs import run
 from contents import Contents, contents_of
 
 
+class AlternationError(Exception):
+    """The archive stays red until an operator moves a timeline away."""
+
+
 def copy_tree(source, target):
     run("cp", "-a", "--sparse=always", source, target)
 
@@ -47,7 +51,7 @@ class Ledger:
     def __init__(self, site):
         self.site, self.moments, self.replaced = site, [], []
         self.history = 0  # counts the steps after which the cluster holds another history
-        self.has_old_directories = False  # a step has put them back
+        self.returns = 0  # counts the steps that have put old directories back
         self.last_nightlies = []  # before each step that went back
 
     def check_file(self, path, wanted, what):
@@ -118,7 +122,7 @@ class Ledger:
         archive = self.site.archive
         done = archive.run("snapshot", archive.output, *flags, status=None)
         asked = re.search(r"Error: timeline (\d+) .* continues the data", done.stderr)
-        if asked and self.has_old_directories:
+        if asked and self.returns:
             named = archive.run("snapshot", archive.output, *flags, "--timeline=" + asked[1])
             named.stderr = done.stderr + named.stderr
             return named
@@ -140,10 +144,31 @@ class Ledger:
         site.run("etcd-backup", "drill", archive.place, "--wait=60s")
         assert len(os.listdir(archive.place + "/timelines")) <= self.history + 1, "a needless timeline"
 
+    def is_in_timeline(self, moment, number):
+        archive = self.site.archive
+        if archive.run("snapshot", archive.output, "--time=" + moment.time, "--timeline=%d" % number, status=None).returncode:
+            return False
+        try:
+            self.check_file(archive.output, moment.contents, "the archive's moment")
+        except AssertionError:
+            return False
+        return True
+
+    def check_alternation(self):
+        """The limit: two timelines that old directories have continued in turn look like two clusters. No moment is lost."""
+        if self.returns < 2 or "went on after" not in self.site.archive.run("verify", status=None).stderr:
+            return
+        assert "--timeline" in self.site.archive.refusal()
+        numbers = {row["timeline"] for row in self.site.archive.rows()}
+        for at, moment in enumerate(self.moments):
+            assert any(self.is_in_timeline(moment, number) for number in numbers), "the archive lacks moment %d" % at
+        raise AlternationError
+
     def check(self, went_back=False):
         self.check_members()
         self.site.until(self.archive_is_current)
         self.keep_moment()
+        self.check_alternation()
         self.site.until(self.nothing_is_red)
         self.check_archive(went_back)
         kept = {path.read_bytes() for path in self.site.nightly.glob("*.db")}

@@ -20,7 +20,7 @@ import traceback
 from harness.archives import DAY_NS
 from harness.verdict import fail, leave
 
-from audit import Ledger
+from audit import AlternationError, Ledger
 from deployment import Deployment
 from steps import STEPS, Scene
 
@@ -82,6 +82,7 @@ def play_step(site, ledger, word):
 
 
 def play(etcd, disk_fault, words):
+    """Returns the words that need another play."""
     print("playing", *words, flush=True)
     with Deployment(etcd, disk_fault) as site:
         ledger, played = Ledger(site), []
@@ -91,9 +92,12 @@ def play(etcd, disk_fault, words):
                 played.append(word)
                 play_step(site, ledger, word)
             ledger.check_loss_turns_red()
+        except AlternationError:
+            return words[len(played) - 1:]
         except (AssertionError, OSError):
             fail("after %s\n%s%s\n== the archiver\n%s" % (
                 " ".join(played), traceback.format_exc(), site.log_tails(), site.archiver.log_text()[-3000:]))
+    return []
 
 
 def main():
@@ -109,8 +113,9 @@ def main():
         plays = plays_of_tour(*map(int, args.pairs.split("/")))
     else:
         plays = [args.words or cast(rng.choices(list(STEPS), k=STEPS_OF_A_SEED), rng)]
-    for words in plays:
-        play(args.etcd, args.disk_fault, words)
+    while plays:
+        if rest := play(args.etcd, args.disk_fault, plays.pop(0)):
+            plays.append(rest)
 
 
 if __name__ == "__main__":

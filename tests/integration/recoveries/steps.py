@@ -299,10 +299,11 @@ def revert_all_to(scene, state):
     set_all_aside(scene)
     for host, image in state.images.items():
         copy_tree(image.data, host.data)
+        (host.data / "undo.db").unlink(missing_ok=True)  # the ledger has salvaged it into that folder
         host.move_to(image.peer_url)
         host.flags = list(image.flags)
     scene.ledger.go_back(state.contents)
-    scene.ledger.has_old_directories = True
+    scene.ledger.returns += 1
     scene.site.start_all()
 
 
