@@ -21,7 +21,7 @@ exists() {
     answer=$(LC_ALL=C stat -- "$1" 2>&1) && return
     [[ $answer = *": No such file or directory" || $answer = *": Not a directory" ]] && return 1
     answer="user $UID cannot look into ${1%/*}: ${answer##*: }; give it to that user (chown -R), or do not mount it"
-    [[ -d $data/member || -d ${ETCD_DATA_DIR:-$data}/member ]] || refuse "$answer"
+    [[ -d $data/member || -d ${ETCD_DATA_DIR:-$data}/member ]] || is_data_dir_chosen || refuse "$answer"
     say "ignoring a folder: $answer"
     return 1
 }
@@ -43,7 +43,8 @@ read_files() {
         [[ ${!file-} ]] || continue
         value=$(cat -- "${!file}") || value=
         # Clients may read the password from the same file, and each byte of the token decides the members' IDs.
-        if [[ $name != ETCD_@(ROOT_PASSWORD|INITIAL_CLUSTER_TOKEN) ]]; then
+        # A member may always have run with a disaster recovery of "yes\r", which counts as off.
+        if [[ $name != ETCD_@(ROOT_PASSWORD|INITIAL_CLUSTER_TOKEN|DISASTER_RECOVERY) ]]; then
             [[ ! $value =~ ^($utf16) ]] || refuse "$file names a file in UTF-16; save it as UTF-8"
             [[ ! $value =~ ^($unseen)+ ]] || value=${value#"${BASH_REMATCH[0]}"}
             [[ ! $value =~ ($unseen)+$ ]] || value=${value%"${BASH_REMATCH[0]}"}

@@ -113,6 +113,12 @@ def a_member_with_data_runs_beside_a_closed_folder():
                 assert ctl("get", "0") == "0\nvalue\n"
         doctor = box.run(["/etcd", "doctor", "--write-out=json"], OPEN, status=None)
         assert doctor.stdout and "cannot look into" not in doctor.stderr, doctor.stderr
+        box.path(SETTINGS).rename(box.path("/own.yaml"))
+        box.path(SETTINGS).parent.chmod(0o700)
+        for words, variables in ([*START, "--data-dir=/own"], {}), (START, {"ETCD_CONFIG_FILE": "/own.yaml"}):
+            with box.serving(words, OPEN | variables):
+                assert ctl("get", "0") == "0\nvalue\n"
+            assert "cannot look into /opt/bitnami/etcd/conf" in box.path("log").read_text()
 
 
 def early_data_is_found_beside_a_flag_or_file():
@@ -182,6 +188,8 @@ def files_as_people_save_them():
             assert ("part of the value" in done.stderr) == (text != "voilà"), done
         done = read("ETCD_INITIAL_CLUSTER_TOKEN", b"token \n")
         assert done.stdout == "token \n" and "part of the value" in done.stderr, done
+        box.path("value").write_bytes(b"yes\r\n")
+        assert "part of the value" in box.run([*START, "--version"], OPEN | {"ETCD_DISASTER_RECOVERY_FILE": "/value"}).stderr
         box.path(SETTINGS).touch()
         assert "is empty" in box.run([*START, "--version"], OPEN).stderr
         box.path(SETTINGS).unlink()
