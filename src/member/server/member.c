@@ -557,7 +557,8 @@ static err try_directory(struct member_run *self, unsigned failed_reads, const c
         .failed_reads = failed_reads,
         .replacement = &self->replacer.replacement};
     err e = startup_open(&self->life->boot, &startup, ret_reason);
-    if (!err_is(e, ERR_LOCKED))
+    /* A forced start that waited would strike at the running member's next restart. */
+    if (!err_is(e, ERR_LOCKED) || self->config->force_new_cluster)
         return e;
     TRY(replacer_await_lock(&self->replacer, self->life->boot.log_dir, *ret_reason));
     life_stop(self->life);

@@ -23,11 +23,16 @@ def survives_signals(process):
             client.put(name.encode())
 
 
-def successor_of(member, **environment):
+def twin_of(member, **environment):
     """With other ports, as in another Pod."""
     successor = Member(member.cluster, member.name, member.binary, *free_ports(2))
     successor.peer_url, successor.environment = member.peer_url, environment
     successor.log_path += successor.client
+    return successor
+
+
+def successor_of(member, **environment):
+    successor = twin_of(member, **environment)
     successor.start().wait_for_log("waiting up to a minute" if not member.theirs else "starting an etcd server")
     return successor
 
@@ -53,11 +58,21 @@ def successor_gives_up(member, clock_shift):
     write(member, 1)
 
 
+def forced_start_does_not_wait(member):
+    """It would remove the other members at the next restart of this one, when nobody expects that any more."""
+    forced = twin_of(member)
+    forced.flags = ["--force-new-cluster"]
+    forced.start().wait_exit(1)
+    assert forced.log_lines('"fatal"', "locked by another process") and not forced.log_lines("waiting up to a minute")
+    write(member, 1)
+
+
 def main(ours, clock_shift):
     with Cluster(ours, flags=FAST) as cluster:
         with Proxy(cluster) as proxy:
             for process in proxy, *cluster.members:
                 survives_signals(process)
+        forced_start_does_not_wait(cluster.members[0])
         successor_gives_up(successor_waits(cluster.members[0]), clock_shift)
     with Cluster(foreign.etcd("3.7"), flags=FAST) as cluster:
         survives_signals(cluster.members[0])
