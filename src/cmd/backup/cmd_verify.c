@@ -158,7 +158,8 @@ static void verify_present(struct verifying *self)
         archive_catalog_timeline_at(&reading->catalog, UINT64_MAX);
     if (!newest)
         return;
-    const struct archive_timeline *rival = archive_catalog_rival(&reading->catalog, newest);
+    const struct archive_timeline *rival =
+        archive_catalog_rival(&reading->catalog, newest, UINT64_MAX);
     if (rival)
         report(self,
                arena_printf(reading->arena,

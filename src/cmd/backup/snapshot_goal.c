@@ -84,7 +84,8 @@ int snapshot_goal_choose_timeline(struct snapshot_goal *self, struct reading *re
         self->timeline = named;
     if (number || !(self->timeline = archive_catalog_timeline_at(catalog, self->until_ms)))
         return CTL_OK;
-    const struct archive_timeline *rival = archive_catalog_rival(catalog, self->timeline);
+    const struct archive_timeline *rival =
+        archive_catalog_rival(catalog, self->timeline, self->until_ms);
     const struct archive_timeline *other = other_cluster(reading, self->timeline, true);
     /* A damaged object also splits one history, so a possible copy only gets the warning. */
     if (!rival && archive_now_ms() < self->timeline->first_ms + NOTICE_MS)

@@ -393,10 +393,13 @@ const struct archive_timeline *archive_catalog_timeline_at(const struct archive_
 }
 
 const struct archive_timeline *archive_catalog_rival(const struct archive_catalog *self,
-                                                     const struct archive_timeline *timeline)
+                                                     const struct archive_timeline *timeline,
+                                                     uint64_t time_ms)
 {
+    if (timeline->undone_ms && time_ms <= timeline->last_ms)
+        return NULL;
     for (const struct archive_timeline *other = self->timelines; other < timeline; other++)
-        if (other->last_ms > timeline->first_ms && !timeline->undone_ms)
+        if (other->last_ms > timeline->first_ms)
             return other;
     return NULL;
 }

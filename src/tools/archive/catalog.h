@@ -77,6 +77,8 @@ const struct archive_timeline *archive_catalog_find(const struct archive_catalog
 const struct archive_timeline *archive_catalog_timeline_at(const struct archive_catalog *self,
                                                            uint64_t time_ms);
 /* An earlier timeline that was still written after this one had begun; NULL. Then two clusters
- * have shared the archive, and nothing tells which of them a restore means. */
+ * have shared the archive, and nothing tells which of them a restore means. An undone timeline has
+ * a rival only after its last write: the undo may have come at any time since. */
 const struct archive_timeline *archive_catalog_rival(const struct archive_catalog *self,
-                                                     const struct archive_timeline *timeline);
+                                                     const struct archive_timeline *timeline,
+                                                     uint64_t time_ms);

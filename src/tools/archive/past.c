@@ -109,10 +109,13 @@ static err period_load(struct archive_period *self, struct archive *archive, uin
     return OK;
 }
 
-/* The highest timeline up to `limit` that is listed or recorded; 0: none. */
-static uint32_t timeline_up_to(uint32_t limit, const struct archive_names *starts,
-                               const struct archive_root *root)
+/* The highest earlier timeline that is listed or recorded; 0: none. Those after its recorded
+ * predecessor were undone, or are another cluster's. */
+static uint32_t timeline_before(uint32_t number, const struct archive_names *starts,
+                                const struct archive_root *root)
 {
+    const struct archive_root_row *row = archive_root_row_of(root, number);
+    uint32_t limit = row && row->predecessor ? MIN(row->predecessor, number - 1) : number - 1;
     uint32_t found = 0;
     for (size_t i = 0; i < starts->count && starts->items[i].timeline <= limit; i++)
         found = starts->items[i].timeline;
@@ -128,8 +131,7 @@ static err add_periods(struct archive_past *self, const struct archive_past *bef
     AUTO(archive_names_done) struct archive_names starts = {0};
     TRY(archive_timelines(archive, &starts));
     uint64_t now_ms = archive_now_ms(), until_ms = now_ms;
-    uint32_t predecessor = 0;
-    for (uint32_t number = newest; number; number = timeline_up_to(number - 1, &starts, root)) {
+    for (uint32_t number = newest; number; number = timeline_before(number, &starts, root)) {
         const struct archive_root_row *row = archive_root_row_of(root, number);
         struct archive_period period = {number, row ? row->keep_ms : 0,
                                         archive_root_kept_from_ms(root, number, now_ms), until_ms};
@@ -140,10 +142,7 @@ static err add_periods(struct archive_past *self, const struct archive_past *bef
             continue;
         self->periods = array_grow(self->periods, self->count, &self->cap, sizeof(period));
         self->periods[self->count++] = period;
-        if (predecessor && number > predecessor) /* it was undone, and that one went on */
-            continue;
         until_ms = MIN(until_ms, period.promised_ms);
-        predecessor = row ? row->predecessor : 0;
     }
     TRY(archive_confirm(archive)); /* the folder below a lost mount lists as empty */
     return OK;

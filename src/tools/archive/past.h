@@ -33,8 +33,8 @@ struct archive_past {
 };
 
 void archive_past_done(struct archive_past *self);
-/* Takes the timelines up to `newest`. The promises of the previous load still count, because a
- * bucket's rule that expires bases expires their promises too. */
+/* Takes the timelines that led to `newest`. The promises of the previous load still count, because
+ * a bucket's rule that expires bases expires their promises too. */
 MUST err archive_past_load(struct archive_past *self, struct archive *archive,
                            const struct archive_root *root, uint32_t newest);
 /* Fails: ERR_NOT_FOUND if a part of the period is lost. */

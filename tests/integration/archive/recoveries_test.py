@@ -77,7 +77,11 @@ class Site:
         assert re.findall(r"use --timeline=(\d+)", said) == list(map(str, replaced)), said
         *earlier, last = self.moments
         for moment in earlier:
-            assert "revision %d:" % self.moments[moment] in self.archive.snapshot("--time", moment)
+            named = []
+            if returned_in and moment == earlier[-1]:  # after the undone timeline's last change, so perhaps after the undo
+                assert "may both cover" in self.archive.refusal("--time", moment)
+                named = ["--timeline=2"]
+            assert "revision %d:" % self.moments[moment] in self.archive.snapshot("--time", moment, *named)
         assert not returned_in or doubt in self.archive.refusal("--time", last)
         assert "revision %d:" % self.moments[last] in self.archive.snapshot("--time", last, *choice)
         assert (doubt in self.archive.run("verify").stderr) == bool(returned_in)
@@ -119,10 +123,12 @@ def clients_return_before_the_archiver():
         with Client(site.member) as client:
             revision = client.put(b"brief").header.revision
             keys = keys_of(client.get(b"a", end=b"z"))
+            unseen = moment_between()
             client.delete(b"brief")
         site.follower = site.follow()
         site.follower.wait_revision(revision + 1)
         check_restore(TOOLS, site.archive, revision, keys, "--rev", revision)
+        assert "may both cover" in site.archive.refusal("--time", unseen)
         site.write(1)
         site.follower.stop()
         site.check(2, returned_in=1)
@@ -142,6 +148,10 @@ def a_replaced_host_wakes_up():
         site.restore()
         site.write(3)
         assert "Timeline 3" in site.archive.snapshot()
+        site.follower.set_clock(site.clock, DAY_NS)
+        shutil.move(site.archive.place + "/timelines/0002", site.archive.scratch)
+        site.follower.set_clock(site.clock, 2 * DAY_NS)
+        assert not site.follower.metric("lost_seconds")
 
 
 def an_undone_timeline_hides_no_loss():

@@ -121,7 +121,8 @@ class Ledger:
         """Names the timeline if the program asks for that after a return to old directories."""
         archive = self.site.archive
         done = archive.run("snapshot", archive.output, *flags, status=None)
-        asked = re.search(r"Error: timeline (\d+) .* continues the data", done.stderr)
+        asked = re.search(r"Error: timeline (\d+) .* continues the data", done.stderr) or re.search(
+            r"and timeline (\d+) .* may both cover", done.stderr)
         if asked and self.returns:
             named = archive.run("snapshot", archive.output, *flags, "--timeline=" + asked[1])
             named.stderr = done.stderr + named.stderr
