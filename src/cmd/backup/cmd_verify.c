@@ -167,12 +167,7 @@ static void verify_present(struct verifying *self)
                             "archiver and move its folder away",
                             reading_timeline(reading, rival), reading_timeline(reading, newest)));
     const struct snapshot_goal present = {newest, .until_ms = UINT64_MAX};
-    const struct archive_timeline *undone = snapshot_goal_undone(&present, reading);
-    if (undone)
-        (void)fprintf(stderr,
-                      "Warning: %s continues the data that %s had replaced. Unless you have undone "
-                      "that restore, the archiver follows a replaced host.\n",
-                      reading_timeline(reading, newest), reading_timeline(reading, undone));
+    snapshot_goal_warn_of_return(&present, reading);
     uint64_t last_ms = newest->spans[newest->span_count - 1].last_ms;
     bool is_too_old = self->max_age_ms && archive_now_ms() > last_ms + self->max_age_ms;
     if (!is_too_old && archive_now_ms() <= last_ms + SUSPECT_AGE_MS)

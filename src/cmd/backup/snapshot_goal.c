@@ -112,8 +112,10 @@ static bool begins_after(struct reading *reading, const struct archive_timeline 
            head.position.revision >= earlier->spans[earlier->span_count - 1].last;
 }
 
-const struct archive_timeline *snapshot_goal_undone(const struct snapshot_goal *self,
-                                                    struct reading *reading)
+/* The timeline that the cluster had left again by `until_ms`; NULL. It is later than the goal's if
+ * the archiver went back to the old timeline, and earlier if the archiver began a new one. */
+static const struct archive_timeline *find_undone(const struct snapshot_goal *self,
+                                                  struct reading *reading)
 {
     const struct archive_catalog *catalog = &reading->catalog;
     const struct archive_timeline *other, *between = NULL;
@@ -135,11 +137,24 @@ const struct archive_timeline *snapshot_goal_undone(const struct snapshot_goal *
     return NULL;
 }
 
-static int refuse_return(const struct snapshot_goal *self, struct reading *reading)
+void snapshot_goal_warn_of_return(const struct snapshot_goal *self, struct reading *reading)
 {
-    const struct archive_timeline *undone = snapshot_goal_undone(self, reading);
-    if (!undone)
+    const struct archive_timeline *undone = find_undone(self, reading);
+    if (undone)
+        (void)fprintf(stderr,
+                      "Warning: %s continues the data that %s had replaced. Unless you have undone "
+                      "that restore, the archiver follows a replaced host.\n",
+                      reading_timeline(reading, self->timeline), reading_timeline(reading, undone));
+}
+
+/* Scripts rely on getting the newest timeline, so a return in that one only gets the warning. */
+static int check_return(const struct snapshot_goal *self, struct reading *reading)
+{
+    const struct archive_timeline *undone = find_undone(self, reading);
+    if (!undone || undone < self->timeline) {
+        snapshot_goal_warn_of_return(self, reading);
         return CTL_OK;
+    }
     return ctl_fail(CTL_ERROR,
                     "%s continues the data that %s had replaced. Either that restore was undone, "
                     "or a replaced host has woken up: choose one with --timeline [%s]",
@@ -180,7 +195,7 @@ static int choose_by_time(struct snapshot_goal *self, struct reading *reading,
     if (snapshot_goal_choose_timeline(self, reading, options->timeline))
         return CTL_ERROR;
     const struct archive_timeline *timeline = self->timeline;
-    if (timeline && !options->timeline && refuse_return(self, reading))
+    if (timeline && !options->timeline && check_return(self, reading))
         return CTL_ERROR;
     struct archive_moment moment = {0};
     if (timeline && archive_moment_find(timeline, &reading->archive, self->until_ms, &moment).code)
@@ -257,7 +272,7 @@ static int choose_newest(struct snapshot_goal *self, struct reading *reading,
         return ctl_fail(CTL_ERROR, "there is nothing to restore; see etcd-backup list");
     if (!options->timeline) {
         name_replaced(reading, timeline);
-        if (refuse_return(self, reading))
+        if (check_return(self, reading))
             return CTL_ERROR;
     }
     const struct archive_span *span = archive_timeline_newest(timeline);

@@ -20,11 +20,10 @@ int snapshot_goal_choose(struct snapshot_goal *self, struct reading *reading,
  * `until_ms`. It stays NULL if there is none. Returns an exit code. */
 int snapshot_goal_choose_timeline(struct snapshot_goal *self, struct reading *reading,
                                   int64_t number);
-/* For a goal with a timeline: the one that the cluster had left again by `until_ms`, to go on with
- * the data from before it; NULL. An undo with the old directories leaves that in the archive, and
- * so does a replaced host that wakes up. */
-const struct archive_timeline *snapshot_goal_undone(const struct snapshot_goal *self,
-                                                    struct reading *reading);
+/* For a goal with a timeline: warns if the cluster had left another again by `until_ms`, to go on
+ * with the data from before it. An undo with the old directories leaves that in the archive, and so
+ * does a replaced host that wakes up. */
+void snapshot_goal_warn_of_return(const struct snapshot_goal *self, struct reading *reading);
 /* For a goal whose revision was the newest at `until_ms`: the span in which that moment lies. NULL
  * if it lies before all. */
 const struct archive_span *snapshot_goal_span(const struct snapshot_goal *self);

@@ -154,6 +154,21 @@ def a_replaced_host_wakes_up():
         assert not site.follower.metric("lost_seconds")
 
 
+def an_undo_that_keeps_the_cluster_id():
+    """The archiver begins a third timeline. A script that takes the newest goes on working, as with 0.6.0."""
+    with Cluster(ETCD, token="restored") as cluster:
+        site = Site(cluster)
+        aside = site.restore(bumps=False)
+        site.write(2)
+        site.put_back(aside)
+        site.write(3)
+        said = site.archive.snapshot()
+        assert "Timeline 3" in said and "revision %d:" % site.revision in said, said
+        for text in said, site.archive.run("verify").stderr:
+            assert re.search("Warning: timeline 3 .* continues the data that timeline 2", text), text
+        site.follower.stop()
+
+
 def an_undone_timeline_hides_no_loss():
     """It began before the retention, and the timeline that was resumed loses a base within that."""
     with open_site() as site:
@@ -299,7 +314,7 @@ def a_quiet_stranger_is_no_restore():
 
 if __name__ == "__main__":
     leave(run_cases([undo_with_the_old_directories, clients_return_before_the_archiver, a_replaced_host_wakes_up,
-                     an_undone_timeline_hides_no_loss, undo_with_a_salvage, the_past_outlives_a_restore,
-                     etcd_turns_into_coracle, restores_follow_a_time_as_etcd, a_restore_within_a_probe,
-                     a_quiet_stranger_is_no_restore],
+                     an_undo_that_keeps_the_cluster_id, an_undone_timeline_hides_no_loss, undo_with_a_salvage,
+                     the_past_outlives_a_restore, etcd_turns_into_coracle, restores_follow_a_time_as_etcd,
+                     a_restore_within_a_probe, a_quiet_stranger_is_no_restore],
                     only=CASES))
