@@ -4,6 +4,7 @@
 
 tests/data/archive-N holds an archive of format N. Never change such a set: --record is for a new format's.
 archive-1-merged is what two archivers of 0.5.0 have left of the puts of archive_past.put_of, after merging.
+archive-1-promised is what 0.7.0 has made of those up to revision 3: two bases, promised for a hundred years.
 """
 import hashlib
 import os
@@ -83,6 +84,16 @@ def merged_stays_readable():
         check_restore(TOOLS, archive, revision, [put_of(put) for put in range(2, revision + 1)], "--time", moment)
 
 
+def promise_still_holds():
+    archive = Archive(BACKUP)
+    shutil.copytree(KEPT.with_name("archive-1-promised"), archive.place)
+    archive.run("verify", "--max-age=0")
+    for revision in 2, 3:
+        check_restore(TOOLS, archive, revision, [put_of(put) for put in range(2, revision + 1)], "--rev", revision)
+    os.remove(archive.files("bases")[0])
+    assert "timeline 1 has lost the bases" in archive.run("verify", "--max-age=0", status=1).stderr
+
+
 def with_checksum(data):
     return data[:-32] + hashlib.sha256(data[:-32]).digest()
 
@@ -140,5 +151,6 @@ def foreign_and_missing():
 if __name__ == "__main__":
     if "--record" in sys.argv:
         record()
-    run_cases([stays_readable, merged_stays_readable, damage_is_named, every_object_is_verified, foreign_and_missing])
+    run_cases([stays_readable, merged_stays_readable, promise_still_holds, damage_is_named, every_object_is_verified,
+               foreign_and_missing])
     leave()

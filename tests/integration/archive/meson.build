@@ -22,6 +22,8 @@ process_tests += [
   ['archive-releases', 'release', [files('releases_test.py'), archive_programs], {'build': 'plain', 'patch': true}],
   ['archive-releases-9ad6997', 'release', [files('releases_test.py'), archive_programs, 'coracle-9ad6997'],
     {'build': 'plain'}],
+  ['archive-releases-8dfdf80', 'release', [files('releases_test.py'), archive_programs, 'coracle-8dfdf80'],
+    {'build': 'plain'}],
   ['archive-troubles', 'release', [files('troubles_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-troubles-etcd', 'release', [files('troubles_test.py'), archive_programs, disk_fault, '--etcd', '3.7',
     '--seeds', '4'], long_plain_run],

@@ -12,6 +12,7 @@ process_tests += [
   ['lifecycle-forced', 'ordinary', [files('forced_test.py'), etcd_exe, etcdutl_exe]],
   ['lifecycle-upgrade', 'ordinary', [files('upgrade_test.py'), etcd_exe]],
 ]
-foreach commit : ['8ee299e', '14e6a3c', 'b46ba1e', '6631ab3', '9ad6997', '8e56dcf'] # auth-upgrade begins with cedb421
+# auth-upgrade begins with cedb421.
+foreach commit : ['8ee299e', '14e6a3c', 'b46ba1e', '6631ab3', '9ad6997', '8e56dcf', '8dfdf80']
   process_tests += [['lifecycle-upgrade-' + commit, 'release', [files('upgrade_test.py'), etcd_exe, commit]]]
 endforeach
