@@ -6,6 +6,7 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -160,8 +161,12 @@ def an_undo_that_keeps_the_cluster_id():
         site = Site(cluster)
         aside = site.restore(bumps=False)
         site.write(2)
+        site.follower.process.send_signal(signal.SIGSTOP)
         site.put_back(aside)
+        unseen = moment_between()
+        site.follower.process.send_signal(signal.SIGCONT)
         site.write(3)
+        assert "Timeline 2" in site.archive.snapshot("--time", unseen)  # a limit, which the manual states
         said = site.archive.snapshot()
         assert "Timeline 3" in said and "revision %d:" % site.revision in said, said
         for text in said, site.archive.run("verify").stderr:
@@ -185,6 +190,44 @@ def an_undone_timeline_hides_no_loss():
         site.write(3)
         wait_for(lambda: site.archive.files("promises", 3), site.follower.log_text)
         assert "timeline 1 has lost the bases" in site.archive.run("verify", status=1).stderr
+
+
+def lose_unnoticed(site, timeline):
+    """The limit: the third timeline's record does not lead to that one."""
+    site.write(3)
+    wait_for(lambda: site.archive.files("promises", 3), site.follower.log_text)
+    os.remove(site.archive.files("bases", timeline)[0])
+    site.archive.run("verify")
+
+
+def no_archiver_sees_the_next_restore():
+    """As an_undone_timeline_hides_no_loss, but the undone timeline now stands in for the first."""
+    with open_site() as site:
+        aside = site.restore()
+        site.write(2)
+        site.put_back(aside)
+        site.write(1)
+        for day in 6, 9:
+            site.follower.set_clock(site.clock, day * DAY_NS)
+        site.follower.stop()
+        site.restore()
+        site.follower = site.follow()
+        lose_unnoticed(site, 1)
+
+
+def the_next_archiver_has_missed_a_timeline():
+    with open_site() as site:
+        link = Relay(site.member)
+        absent = site.follow(link.address)
+        wait_for(lambda: absent.metric("prunings_total"), absent.log_text)
+        link.refusals = {"": grpc.StatusCode.UNAVAILABLE}
+        site.restore()
+        site.write(2)
+        site.follower.set_clock(site.clock, DAY_NS)
+        site.follower.stop()
+        site.restore()
+        link.refusals, site.follower = {}, absent
+        lose_unnoticed(site, 2)
 
 
 def undo_with_a_salvage():
@@ -314,7 +357,8 @@ def a_quiet_stranger_is_no_restore():
 
 if __name__ == "__main__":
     leave(run_cases([undo_with_the_old_directories, clients_return_before_the_archiver, a_replaced_host_wakes_up,
-                     an_undo_that_keeps_the_cluster_id, an_undone_timeline_hides_no_loss, undo_with_a_salvage,
+                     an_undo_that_keeps_the_cluster_id, an_undone_timeline_hides_no_loss,
+                     no_archiver_sees_the_next_restore, the_next_archiver_has_missed_a_timeline, undo_with_a_salvage,
                      the_past_outlives_a_restore, etcd_turns_into_coracle, restores_follow_a_time_as_etcd,
                      a_restore_within_a_probe, a_quiet_stranger_is_no_restore],
                     only=CASES))
