@@ -137,22 +137,30 @@ static const struct archive_timeline *find_undone(const struct snapshot_goal *se
     return NULL;
 }
 
+static void warn_of_return(struct reading *reading, const struct archive_timeline *timeline,
+                           const struct archive_timeline *undone)
+{
+    (void)fprintf(stderr,
+                  "Warning: %s continues the data that %s had replaced. Unless you have undone "
+                  "that restore, the archiver follows a replaced host.\n",
+                  reading_timeline(reading, timeline), reading_timeline(reading, undone));
+}
+
 void snapshot_goal_warn_of_return(const struct snapshot_goal *self, struct reading *reading)
 {
     const struct archive_timeline *undone = find_undone(self, reading);
     if (undone)
-        (void)fprintf(stderr,
-                      "Warning: %s continues the data that %s had replaced. Unless you have undone "
-                      "that restore, the archiver follows a replaced host.\n",
-                      reading_timeline(reading, self->timeline), reading_timeline(reading, undone));
+        warn_of_return(reading, self->timeline, undone);
 }
 
 /* Scripts rely on getting the newest timeline, so a return in that one only gets the warning. */
 static int check_return(const struct snapshot_goal *self, struct reading *reading)
 {
     const struct archive_timeline *undone = find_undone(self, reading);
-    if (!undone || undone < self->timeline) {
-        snapshot_goal_warn_of_return(self, reading);
+    if (!undone)
+        return CTL_OK;
+    if (undone < self->timeline) {
+        warn_of_return(reading, self->timeline, undone);
         return CTL_OK;
     }
     return ctl_fail(CTL_ERROR,

@@ -55,9 +55,9 @@ def record():
         follower.stop()
 
 
-def copy():
+def copy(name=KEPT.name):
     archive = Archive(BACKUP)
-    shutil.copytree(KEPT, archive.place)
+    shutil.copytree(KEPT.with_name(name), archive.place)
     return archive
 
 
@@ -76,8 +76,7 @@ def stays_readable():
 
 
 def merged_stays_readable():
-    archive = Archive(BACKUP)
-    shutil.copytree(KEPT.with_name("archive-1-merged"), archive.place)
+    archive = copy("archive-1-merged")
     assert archive.spans() == [(1, "restorable", 1, 13)]
     archive.run("verify", "--max-age=0")
     for revision, moment in MERGED_MOMENTS.items():
@@ -85,8 +84,7 @@ def merged_stays_readable():
 
 
 def promise_still_holds():
-    archive = Archive(BACKUP)
-    shutil.copytree(KEPT.with_name("archive-1-promised"), archive.place)
+    archive = copy("archive-1-promised")
     archive.run("verify", "--max-age=0")
     for revision in 2, 3:
         check_restore(TOOLS, archive, revision, [put_of(put) for put in range(2, revision + 1)], "--rev", revision)

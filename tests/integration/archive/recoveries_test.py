@@ -174,15 +174,19 @@ def an_undo_that_keeps_the_cluster_id():
         site.follower.stop()
 
 
+def undo_before_the_retention(site):
+    aside = site.restore()
+    site.write(2)
+    site.put_back(aside)
+    site.write(1)
+    for day in 6, 9:
+        site.follower.set_clock(site.clock, day * DAY_NS)
+
+
 def an_undone_timeline_hides_no_loss():
     """It began before the retention, and the timeline that was resumed loses a base within that."""
     with open_site() as site:
-        aside = site.restore()
-        site.write(2)
-        site.put_back(aside)
-        site.write(1)
-        for day in 6, 9:
-            site.follower.set_clock(site.clock, day * DAY_NS)
+        undo_before_the_retention(site)
         site.archive.run("verify")
         os.remove(site.archive.files("bases")[0])
         assert "timeline 1 has lost the bases" in site.archive.run("verify", status=1).stderr
@@ -203,12 +207,7 @@ def lose_unnoticed(site, timeline):
 def no_archiver_sees_the_next_restore():
     """As an_undone_timeline_hides_no_loss, but the undone timeline now stands in for the first."""
     with open_site() as site:
-        aside = site.restore()
-        site.write(2)
-        site.put_back(aside)
-        site.write(1)
-        for day in 6, 9:
-            site.follower.set_clock(site.clock, day * DAY_NS)
+        undo_before_the_retention(site)
         site.follower.stop()
         site.restore()
         site.follower = site.follow()
