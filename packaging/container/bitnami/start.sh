@@ -12,20 +12,11 @@ say() { echo "coracle: $*" >&2; }
 refuse() { say "cannot start: $* (docs/deploying/docker.md)" && exit 1; }
 is_on() { [[ ${1,,} =~ ^(1|true|yes)$ ]]; }
 ctl() { env -i $bin/etcdctl --endpoints "unix://$private/socket" "$@" 2>&1; }
-mark=$'\xef\xbb\xbf' utf16=$'\xff\xfe|\xfe\xff'
-unseen=$'[[:space:][:cntrl:]]|\xc2\xa0|\xe2\x80\x8b|\xe3\x80\x80'"|$mark"
 
 # A longer password cannot be stored, and a login checks only its first 72 bytes.
 type_password() {
     local LC_ALL=C
     ctl "$@" <<<"${password:0:72}"$'\n'"${password:0:72}"
-}
-
-trimmed() {
-    local LC_ALL=C value=$1
-    [[ ! $value =~ ^($unseen)+ ]] || value=${value#"${BASH_REMATCH[0]}"}
-    [[ ! $value =~ ($unseen)+$ ]] || value=${value%"${BASH_REMATCH[0]}"}
-    printf %s "$value"
 }
 
 # A test such as -d also fails below a folder that this user cannot search, and a member would then start empty.
@@ -47,7 +38,8 @@ has_settings() {
 }
 
 read_files() {
-    local LC_ALL=C
+    local LC_ALL=C mark=$'\xef\xbb\xbf' utf16=$'\xff\xfe|\xfe\xff'
+    local unseen=$'[[:space:][:cntrl:]]|\xc2\xa0|\xe2\x80\x8b|\xe3\x80\x80'"|$mark"
     local suspect="^($unseen|$utf16)|($unseen)\$|^[\"'].*[\"']\$|"$'[\r\n]'
     for name in ALLOW_NONE_AUTHENTICATION ETCD_{ROOT_PASSWORD,ON_K8S,DISASTER_RECOVERY,START_FROM_SNAPSHOT} \
         ETCD_{NAME,LOG_LEVEL,{LISTEN,ADVERTISE}_CLIENT_URLS,{LISTEN,INITIAL_ADVERTISE}_PEER_URLS} \
@@ -55,21 +47,15 @@ read_files() {
         local file=${name}_FILE value
         [[ ${!file-} ]] || continue
         value=$(cat -- "${!file}") || value=
-        # A member may have the password as its file has it, and each byte of the token decides the members' IDs.
+        # Clients may read the password from the same file, and each byte of the token decides the members' IDs.
         # A member may always have run with a disaster recovery of "yes\r", which counts as off.
         if [[ $name != ETCD_@(ROOT_PASSWORD|INITIAL_CLUSTER_TOKEN|DISASTER_RECOVERY) ]]; then
             [[ ! $value =~ ^($utf16) ]] || refuse "$file names a file in UTF-16; save it as UTF-8"
-            value=$(trimmed "$value")
+            [[ ! $value =~ ^($unseen)+ ]] || value=${value#"${BASH_REMATCH[0]}"}
+            [[ ! $value =~ ($unseen)+$ ]] || value=${value%"${BASH_REMATCH[0]}"}
         fi
-        local used=$value
-        if [[ $name = ETCD_ROOT_PASSWORD ]]; then
-            used=$(trimmed "$value")
-            export CORACLE_PASSWORD_IS_FROM_FILE=yes
-        fi
-        [[ $used ]] || refuse "$file must name a file that user $UID can read, with a value"
-        [[ $used = "$value" ]] ||
-            say "the file of $file has a byte order mark or outer spaces; a new root gets the password without them"
-        [[ ! $used =~ $suspect ]] ||
+        [[ $value ]] || refuse "$file must name a file that user $UID can read, with a value"
+        [[ ! $value =~ $suspect ]] ||
             say "the file of $file has a byte order mark, outer spaces, quotes or a line break; they count as part of the value"
         export "$name=$value"
         unset "$file"
@@ -136,9 +122,6 @@ exec_client() { # URLs, and etcdctl's command
     [[ $urls != https* || ${ETCD_TRUSTED_CA_FILE-} ]] || set -- "$@" --insecure-skip-tls-verify
     [[ ! $password ]] || export ETCDCTL_USER=root ETCDCTL_PASSWORD=$password
     read -ra flags <<<"${ETCD_EXTRA_AUTH_FLAGS-}"
-    # Earlier releases gave root the password as its file has it.
-    [[ $password = "${ETCD_ROOT_PASSWORD-}" ]] || $bin/etcdctl --endpoints "$urls" "$@" "${flags[@]}" &>/dev/null ||
-        ETCDCTL_PASSWORD=$ETCD_ROOT_PASSWORD
     exec $bin/etcdctl --endpoints "$urls" "$@" "${flags[@]}"
 }
 
@@ -199,7 +182,6 @@ enable_authentication() { # the member's flags
 
 read_files
 password=${ETCD_ROOT_PASSWORD-}
-[[ ! ${CORACLE_PASSWORD_IS_FROM_FILE-} ]] || password=$(trimmed "$password")
 case ${0##*/} in
 entrypoint.sh)
     set_defaults
@@ -231,7 +213,7 @@ etcd)
     fi
     ;;
 esac
-unset ETCD_ROOT_PASSWORD CORACLE_PASSWORD_IS_FROM_FILE
+unset ETCD_ROOT_PASSWORD
 if [[ $password && ! ${1-} =~ ^([a-z].*|--?(h|help|version))$ ]]; then
     check_password "$@"
     enable_authentication "$@"

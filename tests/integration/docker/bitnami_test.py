@@ -146,27 +146,19 @@ def a_later_password_is_enforced():
             assert not ctl("get", "key", status=1)
 
 
-def root_logs_in_with_the_password_that_people_see():
+def clients_log_in_with_the_same_file():
     variables = {"ETCD_ROOT_PASSWORD_FILE": "/password", "ETCD_BCRYPT_COST": "4"}
     long = "é" * 50
-    for text, typed in ("hidden \n", "hidden"), ("\ufeffhidden\r\n", "hidden"), (long, long):
+    for password in "hidden ", "\ufeffhidden", long:
         with Container() as box:
-            box.path("password").write_bytes(text.encode())
+            box.path("password").write_bytes(password.encode() + b"\n")
             with box.serving(START, variables):
-                ctl("--user=root:" + typed, "put", "key", "value")
+                ctl("--user=root:" + password, "put", "key", "value")
                 ctl("get", "key", status=1)
     for content in "hidden".encode("utf-16"), ("x" + long).encode():
         with Container() as box:
             box.path("password").write_bytes(content)
             assert "of at most 72 bytes" in box.run(START, variables, status=1).stderr
-
-
-def a_member_keeps_its_password():
-    with Container() as box:
-        box.path("password").write_text("hidden \n")
-        for variables in {"ETCD_ROOT_PASSWORD": "hidden "}, {"ETCD_ROOT_PASSWORD_FILE": "/password"}:
-            with box.serving(START, variables | {"ETCD_BCRYPT_COST": "4"}):
-                ctl("--user=root:hidden ", "put", "key", "value")
 
 
 def the_doctor_sees_the_members_settings():
@@ -208,7 +200,7 @@ def files_as_people_save_them():
         for text in "voilà", "\ufeffvoilà", "voilà ", '"voilà"':
             done = read("ETCD_ROOT_PASSWORD", text.encode() + b"\n")
             assert done.stdout == text + "\n" and "voilà" not in done.stderr, done
-            assert ("part of the value" in done.stderr) == ('"' in text), done
+            assert ("part of the value" in done.stderr) == (text != "voilà"), done
         done = read("ETCD_INITIAL_CLUSTER_TOKEN", b"token \n")
         assert done.stdout == "token \n" and "part of the value" in done.stderr, done
         box.path("value").write_bytes(b"yes\r\n")
@@ -250,5 +242,5 @@ if __name__ == "__main__":
     Path("/etc/hosts").chmod(0o644)  # the test's own file
     run_cases([a_closed_folder_is_not_empty, the_doctor_sees_the_members_settings, etcd_starts_after_a_member_that_was_root,
                a_member_with_data_runs_beside_a_closed_folder, files_as_people_save_them, moves_within_their_chart,
-               early_data_is_found_beside_a_flag_or_file, a_later_password_is_enforced, a_member_keeps_its_password,
-               root_logs_in_with_the_password_that_people_see], only=sys.argv[2:])
+               early_data_is_found_beside_a_flag_or_file, a_later_password_is_enforced,
+               clients_log_in_with_the_same_file], only=sys.argv[2:])
