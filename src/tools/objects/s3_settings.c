@@ -5,7 +5,9 @@
  *    go only to a host that the settings name.
  *  - An identity that we cannot take, such as a profile's role_arn, stops no source that we can.
  *    Amazon's tools would take it or refuse, but such setups make backups today. A refusal by
- *    the bucket names it. */
+ *    the bucket names it.
+ *  - A profile's line `key: value` is ignored, though Amazon's tools read it. It could give
+ *    backups that work today a stale key, or another server. */
 #include "objects/s3_settings.h"
 
 #include "objects/objects_internal.h"
@@ -100,9 +102,7 @@ const char *s3_profile_value(struct bytes file, const char *section, const char 
             continue;
         }
         bool is_nested = is_in_group && isspace(raw.data[0]);
-        const uint8_t *equals = memchr(line.data, '=', line.len);
-        bool has_colon = memchr(line.data, ':', equals ? (size_t)(equals - line.data) : line.len);
-        struct bytes name = secret_file_trim(secret_file_take_until(&line, has_colon ? ':' : '=')),
+        struct bytes name = secret_file_trim(secret_file_take_until(&line, '=')),
                      value = secret_file_trim(line);
         if (!is_nested) {
             is_in_group = value.len == 0;

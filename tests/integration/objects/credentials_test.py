@@ -204,7 +204,7 @@ def a_skipped_identity_is_named(work):
     config = site.folder / "config"
     for text, variables, words in (
             ("[default]\nrole_arn = a\ncredential_source = EcsContainer", {}, "role_arn"),
-            ("[default]\nrole_arn: a\nsource_profile: b", {}, "role_arn"),
+            ("[default]\nrole_arn = a\nsource_profile = b", {}, "role_arn"),
             ("[default]\nsso_session = a", {}, "sso_session"),
             ("[default]\nlogin_session = a", {}, "login_session"),
             ("[default]\naws_access_key_id = a", {}, "lacks aws_secret_access_key"),
@@ -219,6 +219,8 @@ def a_skipped_identity_is_named(work):
     config.write_text("[profile a]\nregion = us-east-1")
     for variables in {"AWS_PROFILE": "a", "BOTO_CONFIG": "/dev/null"}, {"AWS_DEFAULT_PROFILE": "a"}:
         assert "(" not in denied(site.place.having(**variables))
+    config.write_text("[default]\naws_access_key_id: stale\naws_secret_access_key: stale\nregion: eu-west-1 # Ireland")
+    site.place.do("put", "b")
 
     config.write_text(f"[default]\nrole_arn = a\naws_access_key_id = {s3.KEY_ID}\naws_secret_access_key = {s3.SECRET}")
     site.place.do("put", "c")

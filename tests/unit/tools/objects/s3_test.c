@@ -117,12 +117,11 @@ static void reads_profiles(void **state)
     const struct bytes file = BYTES_LIT(
         "[profile a]\n# region = no\ns3 =\n  addressing_style = path\n"
         "sts =\n  region = nested\n  addressing_style = no\n"
-        "[ b ] ; here\n  region = indented\n  token = a=b:c\n  role_arn: arn:a=b\n");
+        "[ b ] ; here\n  region = indented\n  token = a=b:c\n");
     assert_string_equal(s3_profile_value(file, "profile a", "s3.addressing_style", &arena), "path");
     assert_null(s3_profile_value(file, "profile a", "region", &arena));
     assert_string_equal(s3_profile_value(file, "b", "region", &arena), "indented");
     assert_string_equal(s3_profile_value(file, "b", "token", &arena), "a=b:c");
-    assert_string_equal(s3_profile_value(file, "b", "role_arn", &arena), "arn:a=b");
 }
 
 int main(void)
