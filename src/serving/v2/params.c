@@ -54,28 +54,29 @@ static bool begins_with_field(struct bytes text, const char *name)
     return text.len > len && text.data[len] == '=' && memcmp(text.data, name, len) == 0;
 }
 
-static bool begins_with_parameter(struct bytes text)
+/* With a parameter that a write can use beside its field `name`. */
+static bool begins_with_companion(struct bytes text, const char *name)
 {
-    static const char *const names[] = {"value",     "prevValue", "prevIndex", "prevExist",
-                                        "ttl",       "refresh",   "dir",       "noValueOnSuccess",
-                                        "recursive", "sorted",    "quorum",    "wait",
-                                        "waitIndex", "stream"};
+    static const char *const names[] = {"value", "prevValue", "prevIndex",       "prevExist",
+                                        "ttl",   "refresh",   "noValueOnSuccess"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (begins_with_field(text, names[i]))
-            return true;
+            return strcmp(names[i], name) != 0;
     return false;
 }
 
 /* etcd 3.3 also ends a field at ';', and Apache Celix relies on that. Other clients leave a ';' in
- * a value unescaped, so there it stays text unless a parameter follows. */
+ * a value unescaped, so there it stays text unless another parameter of the write follows. */
 static struct bytes take_field(struct bytes *text)
 {
     struct bytes all = *text;
-    bool is_value = begins_with_field(all, "value") || begins_with_field(all, "prevValue");
+    const char *value_name = begins_with_field(all, "value")       ? "value"
+                             : begins_with_field(all, "prevValue") ? "prevValue"
+                                                                   : NULL;
     for (size_t len = 0; len < all.len; len++) {
         *text = bytes_skip(all, len + 1);
         if (all.data[len] == '&' ||
-            (all.data[len] == ';' && (!is_value || begins_with_parameter(*text))))
+            (all.data[len] == ';' && (!value_name || begins_with_companion(*text, value_name))))
             return bytes_of(all.data, len);
     }
     return all;
