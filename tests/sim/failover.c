@@ -98,7 +98,7 @@ void failover_stepped(struct node *member, const struct raft_message *message)
 {
     struct seen *seen = seen_by(member);
     if (message->type == RAFT_MSG_HEARTBEAT && message->term == status_of(member).term &&
-        !member->suspect) {
+        message->from == status_of(member).leader_id && !member->suspect) {
         seen->leader_term = message->term;
         seen->heard_ms = member_ms(member);
         seen->leader_refused = false;
