@@ -106,6 +106,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
         .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
         .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
         .posted.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
+        .passing_bodies.max_bytes = part_of(WAITING_BYTES_FULL, room, 1) / 2,
         .sort_bytes = part_of(SORT_BYTES_FULL, room, 1),
         .remembering_walks =
             (unsigned)(part_of(REMEMBERING_BYTES_FULL, room, front_count) / REMEMBERING_WALK_BYTES),

@@ -88,8 +88,10 @@ struct bounds {
     /* Small partial messages and headers, and HTTP bodies (rpc/limits.h). */
     struct shared_bound arriving, bodies;
     /* Large HTTP bodies that are being worked on, in place of the two bounds on requests. Above
-     * this, new ones fail. Smaller ones that find no credit may use half of it. */
+     * this, new ones fail. */
     struct shared_bound posted;
+    /* The same for smaller bodies that have found no credit. Above this, they wait. */
+    struct shared_bound passing_bodies;
     /* Open calls of Maintenance.Snapshot. */
     atomic_uint snapshot_count;
 };

@@ -151,16 +151,17 @@ bool admission_has_credit(struct request *request)
     return is_ready(request->front) && has_room(request, false);
 }
 
-/* A few bodies are served as large ones are, so that a gRPC import delays no modest HTTP client.
- * They leave half of that bound to the large ones, and room for smaller ones than themselves. */
-static bool passes_as_posted(struct request *request)
+/* A few bodies are served without credit, so that a gRPC import delays no modest HTTP client. Each
+ * leaves room for smaller ones than itself. */
+static bool passes_without_credit(struct request *request)
 {
     const size_t copies = 3, left = 8; /* decoded, encoded again, and as an entry */
-    struct shared_bound *bound = &request->front->config.bounds->posted;
+    struct shared_bound *bound = &request->front->config.bounds->passing_bodies;
     size_t bytes = SMALL_SHARE_BYTES + MAX(copies * request->message_bytes, request->decoded_bytes);
-    if (bound->used_bytes + left * bytes > bound->max_bytes / 2)
+    if (bound->used_bytes + left * bytes > bound->max_bytes)
         return false;
     bound->used_bytes += bytes;
+    request->body_bound = bound;
     request->body_bytes = bytes;
     return true;
 }
@@ -173,7 +174,7 @@ err admission_offer_body(struct request *request, struct bytes body, request_inp
     request_set_credit(request, CREDIT_NONE);
     request->message_bytes = body.len;
     request->is_small = body.len <= SMALL_MESSAGE_BYTES;
-    if (has_room(request, false) || passes_as_posted(request)) {
+    if (has_room(request, false) || passes_without_credit(request)) {
         request_set_credit(request, CREDIT_TAKEN);
         return OK;
     }
@@ -312,15 +313,23 @@ void request_count_entry(struct request *self, size_t bytes)
     self->entry_bytes = counted;
 }
 
+static void leave_body_bound(struct request *self)
+{
+    if (self->body_bytes)
+        (void)shared_bound_update(self->body_bound, &self->body_bytes, 0);
+}
+
 err request_count_body(struct request *self, size_t bytes)
 {
     struct shared_bound *bound = &self->front->config.bounds->posted;
     if (bytes <= WAITING_BODY_BYTES)
         return OK;
     count(self, -1);
+    leave_body_bound(self);
+    self->body_bound = bound;
     bool fits = shared_bound_update(bound, &self->body_bytes, bytes) < bound->max_bytes;
     if (!fits)
-        (void)shared_bound_update(bound, &self->body_bytes, 0);
+        leave_body_bound(self);
     count(self, 1);
     return fits ? OK : ERR_REQUEST_TOO_MANY_REQUESTS;
 }
@@ -328,8 +337,8 @@ err request_count_body(struct request *self, size_t bytes)
 void request_set_credit(struct request *self, enum request_credit credit)
 {
     count(self, -1);
-    if (self->body_bytes && credit != CREDIT_TAKEN)
-        (void)shared_bound_update(&self->front->config.bounds->posted, &self->body_bytes, 0);
+    if (credit != CREDIT_TAKEN)
+        leave_body_bound(self);
     self->credit = credit;
     count(self, 1);
     (void)share_resting(self->front);

@@ -103,7 +103,8 @@ struct request {
     uint64_t range_ns;  /* when a range began to read; 0: not yet, or not a range */
     size_t bytes;       /* counted against the limits: the arena and `kept` */
     size_t entry_bytes; /* of its proposal, while the core holds it */
-    size_t body_bytes;  /* counted in bounds.posted */
+    size_t body_bytes;  /* counted in body_bound, in place of credit */
+    struct shared_bound *body_bound;
     size_t message_bytes;
     size_t decoded_bytes; /* about what a large transaction takes when decoded; else 0 */
     struct bytes raw;     /* the encoded message */

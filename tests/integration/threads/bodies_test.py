@@ -112,6 +112,14 @@ def calls_that_wait_delay_no_modest_body():
         assert all(put.result() for put in puts)
 
 
+def a_crowd_takes_no_room_from_large_bodies():
+    with crowded() as crowd:
+        for _ in range(8):
+            crowd.writers.append(crowd.put(b"large", value=bytes(600000)))
+            crowd.wait_read()
+        crowd.end()
+
+
 def bodies_that_would_fill_the_container_are_refused():
     with crowded() as crowd:
         large = []
@@ -137,5 +145,6 @@ if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
 run_cases([a_burst_waits_and_others_pass_it, a_body_that_is_given_up_is_never_written, calls_that_wait_delay_no_modest_body,
-           bodies_that_would_fill_the_container_are_refused, a_stuck_cluster_fails_the_whole_queue])
+           a_crowd_takes_no_room_from_large_bodies, bodies_that_would_fill_the_container_are_refused,
+           a_stuck_cluster_fails_the_whole_queue])
 leave(0)
