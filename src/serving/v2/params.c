@@ -54,11 +54,10 @@ static bool begins_with_field(struct bytes text, const char *name)
     return text.len > len && text.data[len] == '=' && memcmp(text.data, name, len) == 0;
 }
 
-/* With a parameter that a write can use beside its field `name`. */
+/* With a write's lifetime, condition or value, other than the field `name` itself. */
 static bool begins_with_companion(struct bytes text, const char *name)
 {
-    static const char *const names[] = {"value", "prevValue", "prevIndex",       "prevExist",
-                                        "ttl",   "refresh",   "noValueOnSuccess"};
+    static const char *const names[] = {"value", "prevValue", "prevIndex", "prevExist", "ttl"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (begins_with_field(text, names[i]))
             return strcmp(names[i], name) != 0;
@@ -66,7 +65,7 @@ static bool begins_with_companion(struct bytes text, const char *name)
 }
 
 /* etcd 3.3 also ends a field at ';', and Apache Celix relies on that. Other clients leave a ';' in
- * a value unescaped, so there it stays text unless another parameter of the write follows. */
+ * a value unescaped, so there it stays text unless a companion of that field follows. */
 static struct bytes take_field(struct bytes *text)
 {
     struct bytes all = *text;

@@ -20,7 +20,7 @@ def main(etcd):
         assert put("value=y;ttl=4000;prevExist=true") == ("update", "y", 4)
         assert put("ttl=5000;prevExists=true;refresh=true") == ("set", "y", 5)  # Celix misspells it
         assert put("", "value=z;prevValue=y;ttl=6000") == ("compareAndSwap", "z", 6)
-        for text in "a;b", "a;", ";", "host=a;port=1", "a;ttl", "a;ttls=1", "a; ttl=1", "a;dir=/var", "a;wait=true":
+        for text in "a;b", "a;", ";", "host=a;port=1", "a;ttl", "a;ttls=1", "a; ttl=1", "a;dir=/var", "a;refresh=30":
             assert put("value=" + text) == ("set", text, 0)
             assert put("prevValue=%s&value=%s;ttl=1000" % (text, text)) == ("compareAndSwap", text, 1)
         assert put("value=name=a;value=7") == ("set", "name=a;value=7", 0)
