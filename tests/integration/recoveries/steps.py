@@ -266,7 +266,7 @@ def unmounted(scene):
         since = host.log_size()
         host.start()
         wait_for(lambda host=host, since=since: not host.alive() or (host.data / "wal").exists() or
-                 host.log_lines("waiting", since=since), host.log_tail)
+                 host.log_lines("wait", since=since), host.log_tail)
         assert not (host.data / "wal").exists(), host.name + " has bootstrapped an empty cluster"
     for host, disk in disks.items():
         host.halt()
