@@ -25,6 +25,7 @@ struct salvage {
     struct io_fs fs; /* can change nothing */
     const char *member_dir;
     struct segment_owner owner;
+    bool is_unflushed;   /* a new member has crashed, and only its log has anything */
     struct wal_log *log; /* its lock keeps the member from starting; may be NULL */
     struct epoch epoch;
     struct mailbox completions;
@@ -96,9 +97,17 @@ static err find_store(struct salvage *self)
     self->result.store_dir =
         e.code ? given
                : arena_printf(self->arena, "%s/%s", parent, storage_store_name(index, "", name));
+    bool began_empty = err_ok(e) && index == 0;
     if (err_ok(e) || err_is(e, ERR_NOT_FOUND))
         e = find_owner(self);
-    return e.code ? refuse_given(self, e) : OK;
+    self->is_unflushed = began_empty && err_is(e, ERR_NOT_FOUND);
+    if (!self->is_unflushed)
+        return e.code ? refuse_given(self, e) : OK;
+    if (self->options->replays_log)
+        return OK;
+    *self->ret_reason =
+        arena_printf(self->arena, "the store in %s is empty; add --replay-wal", given);
+    return e;
 }
 
 /* A restore with the same token repeats the member's ID, but not that of its log. */
@@ -129,8 +138,12 @@ static err look_at_log(struct salvage *self)
     }
     if (err_is(e, ERR_ACCESS) && self->options->replays_log)
         return refuse(self, e, "cannot open the write-ahead log in", config.dir);
-    if (err_ok(e) && err_ok(wal_log_read(self->log, &found, &fault)) &&
-        err_ok(log_metadata_decode(found.metadata, &metadata)) && is_own_log(self, &metadata))
+    if (e.code || wal_log_read(self->log, &found, &fault).code ||
+        log_metadata_decode(found.metadata, &metadata).code)
+        return OK;
+    if (self->is_unflushed)
+        self->owner = (struct segment_owner){metadata.cluster_id, metadata.member_id};
+    if (is_own_log(self, &metadata))
         self->result.log_index = found.last_index;
     return OK;
 }

@@ -25,6 +25,7 @@ def main(etcd):
     with Hosts(os.path.abspath(etcd), 1) as hosts:
         member, = hosts.members
         snapshot, older = Path(hosts.dir, "salvaged.db"), os.path.join(hosts.dir, "older")
+        unflushed = os.path.join(hosts.dir, "unflushed")
 
         def salvage(folder=member.dir, *flags, status=0):
             return run(hosts.etcdutl, "snapshot", "salvage", snapshot, "--data-dir", folder, "--wal-dir", member.wal,
@@ -55,6 +56,15 @@ def main(etcd):
         assert salvaged("no later entry", older, "--replay-wal") == whole
         assert "exists" in salvage(older, status=1) and snapshot.read_bytes() == whole
 
+        # As a new member leaves its store if it crashes before its first flush.
+        copy(older, unflushed)
+        for path in Path(unflushed).glob("store/*/*"):
+            if path.name not in ("origin", "history"):
+                path.unlink()
+        snapshot.unlink()
+        assert "add --replay-wal" in salvage(unflushed, status=1)
+        assert salvaged("no later entry", unflushed, "--replay-wal") == whole
+
         # The playbooks and the chart read these figures.
         place = "-w", "json", "--data-dir", member.dir, "--wal-dir", member.wal
         report = json.loads(run(etcd, "doctor", "--preflight", *place[:2], *member.args()[1:], status=None).stdout)
@@ -68,7 +78,8 @@ def main(etcd):
         assert salvaged("may lack acknowledged writes") == whole
         shutil.rmtree(member.wal)
         snapshot.unlink()
-        assert "no intact write-ahead log" in salvage(older, "--replay-wal", status=1)
+        for folder in older, unflushed:
+            assert "no intact write-ahead log" in salvage(folder, "--replay-wal", status=1)
         with rot.flipped(*rot.value_at(member, 20)):
             assert "corrupt" in salvage(status=1) and not list(Path(hosts.dir).glob("salvaged*"))
         rows = rot.store_files(member, "*.row")[0]
