@@ -5,6 +5,7 @@ The bytes of a store's files are described in src/store/revlog/segment.h.
 import contextlib
 import glob
 import os
+from pathlib import Path
 
 from harness import damage
 from harness.client import error_of
@@ -20,6 +21,16 @@ HOLD_CLEANING = "CORACLE_TEST_HOLD_CLEANING"
 def store_files(member, pattern):
     """Of the store in use, whose folder has no suffix."""
     return sorted(glob.glob(os.path.join(member.dir, "member/store", "[0-9a-f]" * 16, pattern)))
+
+
+def wait_in_store(member, value):
+    """A write is acknowledged from the log, and reaches the store's files a moment later."""
+    def is_there():
+        try:
+            return any(value in Path(path).read_bytes() for path in store_files(member, "*.seg"))
+        except FileNotFoundError:  # sealing renames a segment
+            return False
+    wait_for(is_there, "the store has %r" % value)
 
 
 def hold_cleaning(member):

@@ -109,13 +109,16 @@ def etcd_calls_a_restored_member():
 
 def cluster_without_origin_calls_a_restored_member():
     """Members that got their store from etcd do not know what it began with."""
+    def falls_behind(member):
+        member.stop()
+        write(wait_leader([m for m in cluster.members if m is not member]), 250)
+        member.start().wait_healthy()
+        return member.log_lines("applied snapshot")
+
     flags = ["--snapshot-count=10", "--snapshot-catchup-entries=5"]
     with Stopped(etcd_tools().etcd, 3, flags) as cluster, cluster.logs_on_failure():
-        for member in cluster.start().members:
-            while not member.log_lines("applied snapshot"):
-                member.stop()
-                assert write(wait_leader([m for m in cluster.members if m is not member]), 250) < 10000
-                member.start().wait_healthy()
+        for member in cluster.start().members:  # etcd keeps its whole log for 30 s after it has sent a snapshot
+            wait_for(lambda member=member: falls_behind(member), member.name + " gets a snapshot")
         cluster.halt()
         for member in cluster.members:
             member.binary = ETCD

@@ -10,7 +10,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import faults, foreign, membership, replacing
+from harness import faults, foreign, membership, replacing, rot
 from harness.client import Client, attempt, error_of, post, wait_leader
 from harness.damage import crc32c
 from harness.findings import Report
@@ -32,12 +32,11 @@ from harness.origins import (
     wait_whole,
     write,
 )
-from harness.programs import etcdctl
 from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
-ETCD, ETCDCTL, LIBRARY = sys.argv[1], sys.argv[2], sys.argv[4]
+ETCD, LIBRARY = sys.argv[1], sys.argv[4]
 OURS = Tools(*sys.argv[1:4])
 STEADY = ["--election-timeout=2000", "--heartbeat-interval=50"]  # only a leader that lasts knows what was acknowledged
 TAIL_BYTES = 64 << 20  # applying waits while the store lacks so much
@@ -415,8 +414,8 @@ def founder_marked_by_the_old_release(writes=1):
         replacing.lose_disk(first)
         first.start().wait_healthy()
         if writes:
-            write(first, writes)
-            etcdctl(ETCDCTL, first, "defrag")  # so that the store has the write
+            write(first, writes, b"the founder's value")
+            rot.wait_in_store(first, b"the founder's value")
         second.start()
         assert first.wait_exit(1) and is_marked(first)
         first.binary = ETCD

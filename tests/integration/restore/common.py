@@ -105,7 +105,8 @@ class Hosts(Cluster):
         others = [other for other in self.members if other is not member]
         since = member.log_size()
         # A frozen member's sockets still take the entries that the leader may have in flight.
-        for count in (700, 1400, 2800) if keep_running else (3 * SNAPSHOT_COUNT, 200, 800):
+        # The leader keeps its log for the member for two election timeouts, in which a fast machine writes much.
+        for count in (700, 1400, 2800, 11200) if keep_running else (3 * SNAPSHOT_COUNT, 200, 800, 3200, 12800):
             if keep_running:
                 member.signal(signal.SIGSTOP)
             else:

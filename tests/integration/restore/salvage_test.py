@@ -11,14 +11,6 @@ from harness import rot
 from harness.client import Client
 from harness.programs import run
 from harness.verdict import leave
-from harness.waiting import wait_for
-
-
-def is_in_store(member, value):
-    try:
-        return any(value in Path(path).read_bytes() for path in rot.store_files(member, "*.seg"))
-    except FileNotFoundError:  # sealing renames a segment
-        return False
 
 
 def main(etcd):
@@ -47,7 +39,7 @@ def main(etcd):
             for _ in range(6):
                 client.put(b"large", bytes(1000000))
             revision = client.put(b"last", b"the last value").header.revision
-        wait_for(lambda: is_in_store(member, b"the last value"), "the store has all writes")
+        rot.wait_in_store(member, b"the last value")
         assert "the member runs" in salvage(status=1)
         member.stop()
         assert "is a write-ahead log" in salvage(member.wal, status=1)

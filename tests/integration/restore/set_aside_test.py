@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 from common import Hosts, copy, files_in
-from harness import disks, foreign
+from harness import disks, foreign, rot
 from harness.faults import FAILS, Orders
 from harness.programs import run
 from harness.verdict import leave, run_cases, skip_part
@@ -121,6 +121,8 @@ def running_member_is_not_moved():
         hosts.members[0].binary = binary
         with hosts:
             snapshot = save_and_write(hosts)
+            if binary != foreign.etcd("3.7"):
+                rot.wait_in_store(hosts.members[0], b"value 1")  # until then it has no file open
             assert "stop it first" in restore(hosts, snapshot, "--wal-dir=", status=1).stderr
             assert os.listdir(hosts.members[0].dir) == ["member"]
             hosts.verify()
