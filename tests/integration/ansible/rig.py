@@ -125,7 +125,7 @@ class Site:
     def _forget_connections(self):
         self.admin.sh("rm -rf /root/.ansible/cp")
         for host in [self.admin, self.client, *self.hosts.values()]:
-            host.sh("ip neigh flush all")
+            host.sh("ip neigh flush all || :")  # it fails if members make new entries as fast as it deletes them
 
     def lose(self, name):
         self.hosts.pop(name).remove()
