@@ -2,6 +2,8 @@
 
     from_etcd_test.py BUILD
 """
+import shutil
+
 from harness.cluster import debian_etcd
 
 from rig import THREE, changes_nothing, main
@@ -47,7 +49,7 @@ groupadd -fr etcd; useradd -r -g etcd etcd; install -d -o etcd -g etcd /var/lib/
 def cluster_of_etcd(site):
     hosts = {name: site.add(name, keeps_etcd=True) for name in THREE}
     for name in "etcd2", "etcd3":
-        hosts[name].sh("cp %s /usr/local/bin/etcd" % debian_etcd())
+        shutil.copy(debian_etcd(), hosts[name].outside("/usr/local/bin/etcd"))
         hosts[name].purge_debian_etcd()
     take_rpms(hosts["etcd2"])
     install_spec(hosts["etcd2"], "etcd", ETCD_SPEC)
