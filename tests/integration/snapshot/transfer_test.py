@@ -73,7 +73,7 @@ def left_behind(cluster, member):
         """A member that was heard of a moment ago is still waited for, until more is written."""
         done = all(wal_bytes(m) < 140 * MEGABYTE for m in others)
         if not done:
-            put_many(others, 300)
+            put_many(others, 300, value_bytes=256, keys=1)  # large ones would reach the quota on a fast disk
         return done
     wait_for(let_go, "the others let go of their logs", TRANSFER_S)
     client = Client(others[0])  # without its history a snapshot has KEYS values
