@@ -47,6 +47,8 @@ def life(clients, say):
         say("txn without put", error_of(client.txn, delete, read))
         say("grant", client.call("LeaseGrant", rpc.LeaseGrantRequest(TTL=60, ID=7))[1])
         say("range", client.call("Range", rpc.RangeRequest(key=b"/fill/0001"))[1])
+    for client in clients:  # the size is that of the last flush
+        wait_for(lambda: client.status().dbSize > QUOTA_BYTES / 2, "the size shows the puts")
     answer, error = first.call("DeleteRange", rpc.DeleteRangeRequest(
         key=b"/fill/", range_end=b"/fill0"))
     say("delete", error, answer.deleted >= puts)  # 3.7 writes the last one too
