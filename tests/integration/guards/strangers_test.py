@@ -43,8 +43,9 @@ PAGES += [("GET", "/status/" + path, None) for path in (
     "top", "du")]
 # As in etcd, a refused Observe just ends.
 REFUSED = re.compile("user name is empty|Insufficient credentials|Sign in first|bserve: (ended well|200 b'')")
+# Code 14 is the gateway's form of gRPC's UNAVAILABLE.
 NOT_NOW = re.compile("request timed out|server stopped|no connection available|not caught up|"
-                     "not supported for learner|: no answer")
+                     'not supported for learner|: no answer|: 503 .*"code":14,')
 
 
 def by_grpc(channel, method, timeout_s):
