@@ -110,13 +110,16 @@ static err find_store(struct salvage *self)
     return e;
 }
 
-/* A restore with the same token repeats the member's ID, but not that of its log. */
+/* A restore with the same token repeats the member's ID, but not that of its log. An empty store
+ * knows nothing but the log's ID. */
 static bool is_own_log(struct salvage *self, const struct log_metadata *metadata)
 {
     struct store_mark mark;
+    bool has_mark = err_ok(store_mark_read(&self->fs, self->result.store_dir, &mark));
+    if (self->is_unflushed)
+        return has_mark && mark.log_id != 0 && mark.log_id == metadata->log_id;
     return metadata->member_id == self->owner.member_id &&
-           (store_mark_read(&self->fs, self->result.store_dir, &mark).code ||
-            mark.log_id == metadata->log_id);
+           (!has_mark || mark.log_id == metadata->log_id);
 }
 
 /* The log tells whether the member runs, and how much the store lacks. */

@@ -56,6 +56,11 @@ def main(etcd):
         snapshot.unlink()
         assert "add --replay-wal" in salvage(unflushed, status=1)
         assert salvaged("no later entry", unflushed, "--replay-wal") == whole
+        unmarked = os.path.join(hosts.dir, "unmarked")  # nothing shows whose log belongs to it
+        copy(unflushed, unmarked)
+        next(Path(unmarked).glob("store/*/origin")).unlink()
+        snapshot.unlink()
+        assert "no intact write-ahead log" in salvage(unmarked, "--replay-wal", status=1)
 
         # The playbooks and the chart read these figures.
         place = "-w", "json", "--data-dir", member.dir, "--wal-dir", member.wal
