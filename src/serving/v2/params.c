@@ -54,38 +54,40 @@ static bool begins_with_field(struct bytes text, const char *name)
     return text.len > len && text.data[len] == '=' && memcmp(text.data, name, len) == 0;
 }
 
-/* With a write's lifetime, condition or value, other than the field `name` itself. */
-static bool begins_with_companion(struct bytes text, const char *name)
+/* With a write's lifetime or one of its conditions. */
+static bool begins_with_companion(struct bytes text)
 {
-    static const char *const names[] = {"value", "prevValue", "prevIndex", "prevExist", "ttl"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        if (begins_with_field(text, names[i]))
-            return strcmp(names[i], name) != 0;
-    return false;
+    return begins_with_field(text, "ttl") || begins_with_field(text, "prevExist") ||
+           begins_with_field(text, "prevIndex") || begins_with_field(text, "prevValue");
 }
 
 /* etcd 3.3 also ends a field at ';', and Apache Celix relies on that. Other clients leave a ';' in
- * a value unescaped, so there it stays text unless a companion of that field follows. */
-static struct bytes take_field(struct bytes *text)
+ * a value unescaped. So it is text if the request separates its fields in another way. */
+static bool separates_by_semicolons(struct bytes form, struct bytes query)
 {
-    struct bytes all = *text;
-    const char *value_name = begins_with_field(all, "value")       ? "value"
-                             : begins_with_field(all, "prevValue") ? "prevValue"
-                                                                   : NULL;
+    struct bytes text = form.len ? form : query, rest;
+    return !(form.len && query.len) && before(text, '&', &rest).len == text.len;
+}
+
+/* Within a value, a ';' is text unless a companion follows. */
+static struct bytes before_semicolon(struct bytes all, struct bytes *ret_rest)
+{
+    bool is_value = begins_with_field(all, "value") || begins_with_field(all, "prevValue");
     for (size_t len = 0; len < all.len; len++) {
-        *text = bytes_skip(all, len + 1);
-        if (all.data[len] == '&' ||
-            (all.data[len] == ';' && (!value_name || begins_with_companion(*text, value_name))))
+        *ret_rest = bytes_skip(all, len + 1);
+        if (all.data[len] == ';' && (!is_value || begins_with_companion(*ret_rest)))
             return bytes_of(all.data, len);
     }
     return all;
 }
 
 /* name=value&name=value. Fails: ERR_SYNTAX, ERR_LIMIT. */
-static err form_add(struct form *self, struct arena *arena, struct bytes text)
+static err form_add(struct form *self, struct arena *arena, struct bytes text, bool by_semicolons)
 {
     while (text.len) {
-        struct bytes pair = take_field(&text), value;
+        struct bytes pair =
+            by_semicolons ? before_semicolon(text, &text) : before(text, '&', &text);
+        struct bytes value;
         if (pair.len == 0)
             continue;
         struct bytes name = before(pair, '=', &value);
@@ -182,9 +184,10 @@ struct v2_refusal v2_params_parse(struct arena *arena, const struct v2_asked *as
 {
     struct v2_params params = {.path = BYTES_NONE};
     struct form *form = ARENA_NEW(arena, struct form);
-    err e = form_add(form, arena, asked->form);
+    bool by_semicolons = separates_by_semicolons(asked->form, asked->query);
+    err e = form_add(form, arena, asked->form, by_semicolons);
     if (err_ok(e))
-        e = form_add(form, arena, asked->query);
+        e = form_add(form, arena, asked->query, by_semicolons);
     struct bytes path = BYTES_NONE;
     if (err_ok(e))
         e = unescape(arena, asked->path, false, &path);

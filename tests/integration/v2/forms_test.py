@@ -22,9 +22,14 @@ def main(etcd):
         assert put("", "value=z;prevValue=y;ttl=6000") == ("compareAndSwap", "z", 6)
         for text in "a;b", "a;", ";", "host=a;port=1", "a;ttl", "a;ttls=1", "a; ttl=1", "a;dir=/var", "a;refresh=30":
             assert put("value=" + text) == ("set", text, 0)
-            assert put("prevValue=%s&value=%s;ttl=1000" % (text, text)) == ("compareAndSwap", text, 1)
+            assert put("value=%s;prevValue=%s;ttl=1000" % (text, text)) == ("compareAndSwap", text, 1)
         assert put("value=name=a;value=7") == ("set", "name=a;value=7", 0)
-        assert put("value=b") and put("prevValue=b;value=c") == ("compareAndSwap", "c", 0)
+        assert put("value=b;prevValue=name=a;value=7") == ("compareAndSwap", "b", 0)
+        # These requests separate their fields in another way.
+        for text in "a;ttl=1", "a;ttl=", "a;prevExist=false", "a;prevIndex=1", "a;prevValue=b":
+            assert put("value=%s&ttl=9000" % text) == ("set", text, 9)
+            assert put("value=" + text, "prevValue=" + text) == ("compareAndSwap", text, 0)
+        assert put("value=a&note=" + 70 * "b;" + "dir=true") == ("set", "a", 0)
         assert put("value=a%3Bttl=1") == ("set", "a;ttl=1", 0)
 
 
