@@ -38,7 +38,7 @@ KUBERNETES = "kubernetes-server=1.34.3"
 SEAWEEDFS = "seaweedfs=4.18"
 MINIO = "minio-server=2025.01.20.14.49.07"
 HELM = "kubernetes-helm=3.19"
-PREVIOUS_COMMIT = "3c01424"  # of the previous release, 0.7.0
+PREVIOUS_COMMIT = "730cf17"  # of the previous release, 0.8.0
 PREVIOUS = "coracle-" + PREVIOUS_COMMIT
 
 # build(folder) fills an empty folder; `result` is the path in it that tests use; `key` returns bytes to hash.
@@ -308,7 +308,8 @@ RECIPES = {
     "coracle-9ad6997": our_release("9ad6997", "etcd-backup"),
     "coracle-8e56dcf": our_release("8e56dcf", "etcd-backup")._replace(ordinary=True),
     "coracle-8dfdf80": our_release("8dfdf80", "etcd-backup"),
-    "coracle-3c01424": our_release("3c01424", "etcd-backup"),
+    "coracle-3c01424": our_release("3c01424", "etcd-backup")._replace(ordinary=True),
+    "coracle-730cf17": our_release("730cf17", "etcd-backup"),
 }
 IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "etcd-3.7-symbols", "zookeeper", "consul", "eslint"}
 

@@ -24,6 +24,8 @@ process_tests += [
     {'build': 'plain'}],
   ['archive-releases-8dfdf80', 'release', [files('releases_test.py'), archive_programs, 'coracle-8dfdf80'],
     {'build': 'plain', 'rotates': true}],
+  ['archive-releases-3c01424', 'release', [files('releases_test.py'), archive_programs, 'coracle-3c01424'],
+    {'build': 'plain', 'rotates': true}],
   ['archive-troubles', 'release', [files('troubles_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-troubles-etcd', 'release', [files('troubles_test.py'), archive_programs, disk_fault, '--etcd', '3.7',
     '--seeds', '4'], long_plain_run],

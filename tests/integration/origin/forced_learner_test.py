@@ -2,7 +2,7 @@
 
     forced_learner_test.py ETCD ETCDUTL [VOTERS]
 
-VOTERS is etcd-3.7 or previous, for voters that run that program."""
+VOTERS is etcd-3.7 or coracle-3c01424, for voters that run that program."""
 import shutil
 import signal
 import sys
@@ -16,7 +16,8 @@ from harness.programs import run
 from harness.verdict import leave
 
 ETCD, ETCDUTL, *OTHER = sys.argv[1:]
-VOTERS = ETCD if not OTHER else foreign.previous() if OTHER == ["previous"] else foreign.program(*OTHER)
+IS_EARLIER_RELEASE = OTHER == ["coracle-3c01424"]
+VOTERS = foreign.program(*OTHER) + ("/etcd" if IS_EARLIER_RELEASE else "") if OTHER else ETCD
 FORCE = "--force-new-cluster"
 REMOVED = "the member has been permanently removed from the cluster"  # Bitnami's start script then deletes the data
 DELETE, KEEP = "data-dir used by this member must be removed", "keep this member's data"
@@ -56,7 +57,7 @@ def a_lost_site_is_given_up(voters, standby):
     silent.signal(signal.SIGCONT)
     silent.wait_exit(0)
     dead.start().wait_exit(0, 1)
-    if OTHER == ["previous"]:
+    if IS_EARLIER_RELEASE:
         assert all(voter.log_lines("keep its data") for voter in voters)
     if OTHER:
         return

@@ -25,7 +25,7 @@ from harness.verdict import leave, run_cases
 
 ETCD = os.path.abspath(sys.argv[1])
 OURS = Tools(ETCD, ETCD + "ctl", ETCD + "utl")
-PREVIOUS = release_tools(foreign.PREVIOUS)
+EARLIER = release_tools("coracle-3c01424")
 UNKNOWN = "data that is not recorded"
 
 
@@ -103,7 +103,7 @@ def forgotten_after_a_migration():
         assert {origin_of(member) for member in cluster.members} == {UNKNOWN}
         snapshot, saved = save(cluster)
         write(cluster.members[2], 10, b"later")
-        for tools, forgotten in (OURS, ETCD), (PREVIOUS, ETCD), (OURS, PREVIOUS.etcd):
+        for tools, forgotten in (OURS, ETCD), (EARLIER, ETCD), (OURS, EARLIER.etcd):
             cluster.members[2].binary = forgotten
             for member in cluster.members[:2]:
                 if member.alive():
@@ -121,7 +121,7 @@ def forgotten_in_a_second_and_third_restore():
             replace(member, snapshot)
         wait_one_history(cluster.start().members)
         go_on(cluster)
-        cluster.members[2].binary = PREVIOUS.etcd
+        cluster.members[2].binary = EARLIER.etcd
         for _ in range(2):
             for member in cluster.members[:2]:
                 replace(member, snapshot)
@@ -143,7 +143,7 @@ def forgotten_etcd_needs_the_printed_token():
 def late_host_joins():
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
         *early, late = cluster.start().members
-        for first_tools, late_tools in (OURS, OURS), (OURS, PREVIOUS), (PREVIOUS, OURS):
+        for first_tools, late_tools in (OURS, OURS), (OURS, EARLIER), (EARLIER, OURS):
             snapshot, saved = save(cluster)
             cluster.halt()
             for member in early:
