@@ -6,7 +6,6 @@ import re
 import shutil
 import sys
 
-from harness import foreign
 from harness.client import wait_leader, wait_same
 from harness.origins import (
     OTHER_HISTORY,
