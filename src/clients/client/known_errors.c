@@ -15,7 +15,7 @@ static const char *const unnamed[] = {
 };
 
 static const char *const texts[] = {
-#define X(name, grpc, text) text,
+#define X(name, grpc, text) (text),
 #include "base/err_table.h"
 #undef X
 };
