@@ -5,6 +5,7 @@
  * plan.c turns a seed into sizes and rates, and nemesis.c into faults. member.c runs a member,
  * oracle.c checks what members hold, and client.c what clients see. A profile with an operator of
  * its own has a file of its own, which adds to the faults below.
+ * One header, because these files share `struct sim` and `struct node`, and call each other.
  *
  * The fault model. What is not named does not happen.
  *   messages    lost, delayed, reordered, duplicated (proposals are never duplicated: a stream
