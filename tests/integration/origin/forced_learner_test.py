@@ -11,13 +11,13 @@ from pathlib import Path
 from harness import foreign
 from harness.client import wait_same
 from harness.membership import add_learner, remove
-from harness.origins import Stopped, freeze, shown, wait_one_history, write
+from harness.origins import Stopped, freeze, release_tools, shown, wait_one_history, write
 from harness.programs import run
 from harness.verdict import leave
 
 ETCD, ETCDUTL, *OTHER = sys.argv[1:]
 IS_EARLIER_RELEASE = OTHER == ["coracle-3c01424"]
-VOTERS = foreign.program(*OTHER) + ("/etcd" if IS_EARLIER_RELEASE else "") if OTHER else ETCD
+VOTERS = ETCD if not OTHER else release_tools(*OTHER).etcd if IS_EARLIER_RELEASE else foreign.program(*OTHER)
 FORCE = "--force-new-cluster"
 REMOVED = "the member has been permanently removed from the cluster"  # Bitnami's start script then deletes the data
 DELETE, KEEP = "data-dir used by this member must be removed", "keep this member's data"
