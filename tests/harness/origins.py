@@ -157,11 +157,20 @@ def wait_whole(members):
     return wait_same(members)
 
 
+def jumps_of(member, since=0):
+    """The revisions before and after each jump of a forced start that it has logged."""
+    lines = map(json.loads, member.log_lines("raised the revision of the forced cluster", since=since))
+    return [(line["last-shared-revision"], line["revision"]) for line in lines]
+
+
 def force(cluster, member):
-    """Stops all, and starts this member as a new cluster. Returns its revision."""
+    """Stops all, and starts this member as a new cluster. Returns its revision before the jump."""
     cluster.halt()
-    member.flags = ["--force-new-cluster"]
-    return wait_whole([member.start()])
+    member.flags, since = ["--force-new-cluster"], member.log_size()
+    revision = wait_whole([member.start()])
+    (before, after), = jumps_of(member, since)
+    assert after == revision
+    return before
 
 
 def revert_founder(cluster, binary):

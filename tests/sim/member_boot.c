@@ -67,6 +67,7 @@ static void load_config(struct node *self, struct life *life)
                           learner_role_name(self->role),
                           self->is_forced ? "--force-new-cluster=true"
                                           : "--force-new-cluster=false",
+                          "--force-new-cluster-bump-amount=0", /* the oracle follows only entries */
                           self->sim->plan.replaces                          ? "--auto-repair=all"
                           : self->sim->upkeep || sim_swaps_disks(self->sim) ? "--auto-repair=store"
                                                                             : "--auto-repair=off",

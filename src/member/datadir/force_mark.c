@@ -1,7 +1,6 @@
 #include "datadir/force_mark.h"
 
 #include "base/bug.h"
-#include "datadir/force_new.h"
 #include "io/marker.h"
 
 #define MARK_NAME "forced"
@@ -14,13 +13,7 @@ err force_mark_check(struct boot *boot, const struct boot_config *config, const 
         return OK;
     if (e.code)
         return boot_refuse(boot, ret_reason, e, "--force-new-cluster: cannot read", path);
-    bool has_others;
-    e = force_new_finds_other_voters(boot, &has_others);
-    if (e.code)
-        return boot_refuse(boot, ret_reason, e,
-                           "--force-new-cluster: cannot read the write-ahead log in",
-                           boot->log_dir);
-    if (!has_others || BUG(forces_again))
+    if (BUG(forces_again))
         return OK;
     *ret_reason = arena_printf(
         &boot->arena,

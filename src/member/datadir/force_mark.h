@@ -8,8 +8,8 @@
 
 #include "datadir/boot.h"
 
-/* Before forcing; changes nothing. Fails: ERR_USAGE if the flag was left in place; errors of files.
- * *ret_reason is for people (boot's arena). */
+/* Before forcing a member that has other voters; changes nothing. Fails: ERR_USAGE if the flag was
+ * left in place; errors of files. *ret_reason is for people (boot's arena). */
 MUST err force_mark_check(struct boot *boot, const struct boot_config *config,
                           const char **ret_reason);
 /* Writes or removes the mark. It must follow the forcing, or a start that is killed between the two

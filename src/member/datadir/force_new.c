@@ -8,6 +8,7 @@
 #include "storage/origin_mark.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* As in etcd, a member that is missing from its own cluster is added with these URLs. */
 static const char *const default_urls[] = {"http://localhost:2380", "http://localhost:7001"};
@@ -87,6 +88,40 @@ static void remove_others(struct making *self, const struct raft_conf_state *con
             add(self, RAFT_REMOVE_NODE, all.ids[i], BYTES_NONE);
 }
 
+static struct making *making_new(struct boot *boot, const struct raft_conf_state *conf)
+{
+    struct making *made = calloc(1, sizeof(*made));
+    CHECK(made);
+    made->boot = boot;
+    made->next_index = boot->log_recovery.last_index + 1;
+    made->term = boot->start.hard_state.term ? boot->start.hard_state.term : 1;
+    make_voter(made, conf);
+    remove_others(made, conf);
+    return made;
+}
+
+/* ── Into the state ─────────────────────────────────────────────────────────────────────────── */
+
+err force_new_apply(struct boot *self, uint64_t *ret_index)
+{
+    struct state *state = self->store.state;
+    uint64_t index = MAX(self->start.applied_index, self->start.skip_until);
+    while (index < self->log_recovery.last_index)
+        TRY(log_replay_entry(self->log, ++index, LOG_REPLAY_ALL, state));
+    const struct raft_conf_state conf = conf_state_of_members(state_members(state));
+    struct making *made = making_new(self, &conf);
+    err e = OK;
+    for (size_t i = 0; i < made->count && err_ok(e); i++)
+        e = log_replay_apply(&made->entries[i], LOG_REPLAY_ALL, state);
+    index += MAX(made->count, 1);
+    free(made);
+    TRY(e);
+    (void)state_publish(state);
+    state_retire(state);
+    *ret_index = index;
+    return OK;
+}
+
 /* ── Into the log ───────────────────────────────────────────────────────────────────────────── */
 
 static void write_entries(struct boot *self, const struct making *made,
@@ -103,17 +138,23 @@ static void write_entries(struct boot *self, const struct making *made,
     wal_log_write_now(self->log, batch, log_completions);
 }
 
-/* The member draws a new ID once it leads. */
+struct history force_new_history(const struct boot *self, uint64_t index)
+{
+    struct history history = self->start.history;
+    history_truncate(&history, self->log_recovery.last_index);
+    history.id = 0;
+    history.index = history.index ?: index; /* a store gets no file for a history without one */
+    history.id_index = index;
+    history.is_forced = true;
+    history.is_fenced = false;
+    return history;
+}
+
 static err end_history(struct boot *self, const struct boot_config *config, const char **ret_reason)
 {
     const char *dir = boot_store_dir(self, self->store_index);
-    struct history *history = &self->start.history;
-    history_truncate(history, self->log_recovery.last_index);
-    history->id = 0;
-    history->id_index = self->log_recovery.last_index;
-    history->is_forced = true;
-    history->is_fenced = false;
-    err e = store_history_write(config->fs, dir, self->log_id, history);
+    self->start.history = force_new_history(self, self->log_recovery.last_index);
+    err e = store_history_write(config->fs, dir, self->log_id, &self->start.history);
     if (err_is(e, ERR_DISK_FULL))
         e = store_history_remove(config->fs, dir);
     return e.code ? boot_refuse(self, ret_reason, e, "--force-new-cluster: cannot write in", dir)
@@ -130,14 +171,8 @@ err boot_force_new_cluster(struct boot *self, const struct boot_config *config,
                            "--force-new-cluster: cannot read the write-ahead log in",
                            self->log_dir);
     TRY(end_history(self, config, ret_reason));
-    struct making *made = calloc(1, sizeof(*made));
-    CHECK(made);
-    made->boot = self;
-    made->next_index = self->log_recovery.last_index + 1;
-    made->term = self->start.hard_state.term ? self->start.hard_state.term : 1;
+    struct making *made = making_new(self, &conf);
     self->start.hard_state.term = made->term;
-    make_voter(made, &conf);
-    remove_others(made, &conf);
     CHRONICLE(CHRONICLE_MEMBERS, LOG_INFO, "forcing restart member",
               LOG_HEX("cluster-id", self->cluster_id), LOG_HEX("local-member-id", self->member_id),
               LOG_UINT("wal-commit-index", self->start.hard_state.commit),

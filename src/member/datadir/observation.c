@@ -6,6 +6,8 @@
 #include "datadir/discover.h"
 #include "datadir/force_learner.h"
 #include "datadir/force_mark.h"
+#include "datadir/force_new.h"
+#include "datadir/forced_out.h"
 #include "datadir/join.h"
 #include "datadir/lineage.h"
 #include "datadir/log_replay.h"
@@ -234,7 +236,7 @@ static err check_settings(struct observation *self, const char **ret_reason)
         return ERR_MISMATCH;
     }
     size_t learners = members->count - membership_voter_count(members);
-    if (learners > (size_t)settings->max_learners) {
+    if (learners > (size_t)settings->max_learners && !settings->force_new_cluster) {
         *ret_reason = FORMAT(
             "membership: too many learner members in cluster (the store in %s "
             "lists %zu); raise --max-learners",
@@ -243,8 +245,28 @@ static err check_settings(struct observation *self, const char **ret_reason)
     }
     if (!settings->force_new_cluster || boot->is_new)
         return OK;
-    TRY(force_mark_check(boot, &self->config->boot, ret_reason));
+    bool has_others;
+    err e = force_new_finds_other_voters(boot, &has_others);
+    if (e.code)
+        return boot_refuse(boot, ret_reason, e,
+                           "--force-new-cluster: cannot read the write-ahead log in",
+                           boot->log_dir);
+    note(self, FACT_JUMPS, has_others && settings->force_bump != 0);
+    if (has_others)
+        TRY(force_mark_check(boot, &self->config->boot, ret_reason));
     return self->config->may_ask ? force_learner_check(boot, &self->survey, ret_reason) : OK;
+}
+
+/* An operator who forces this member has chosen its data. */
+static bool stays_out(struct observation *self)
+{
+    if (self->config->is_tool || (self->facts.flags & FACT_FORCES))
+        return false;
+    err e = forced_out_check(self->config->boot.fs, self->boot->member_dir, &self->boot->arena,
+                             &self->objection.reason);
+    object(self, e);
+    self->is_forced_out = err_is(e, ERR_USAGE);
+    return e.code;
 }
 
 /* 0.3.0 has marked any lone member that a stranger called, and has left out its ID. */
@@ -264,6 +286,8 @@ static err read_parts(struct observation *self, const char *etcd_db)
     boot_load(boot, &self->config->boot, &log, &store);
     (void)judge(self, &facts->store, store).code;
     TRY(judge(self, &facts->log, log));
+    if (stays_out(self))
+        return OK;
     if (facts->marker == MARKER_DOUBTED && is_emptied_founder(self))
         facts->marker = MARKER_LOST;
     if (facts->marker == MARKER_CLEARED && boot->member_id != self->mark.new_id)

@@ -38,6 +38,7 @@ struct observation {
     struct replacement_mark mark;
     struct import import;
     struct founding founding;
+    bool is_forced_out;        /* forced_out.h */
     bool has_failed_discovery; /* in DNS, and this member needs it */
     struct survey survey;
     struct survey_answer *joins; /* PEERS_ADDED: the answer to begin with */

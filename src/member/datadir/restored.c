@@ -1,7 +1,6 @@
 #include "datadir/restored.h"
 
 #include "raft/codec.h"
-#include "revlog/revision_key.h"
 #include "state/members_v2.h"
 #include "state/snapshot_load.h"
 
@@ -30,16 +29,6 @@ err restored_init(struct restored *self, const struct founding *founding, uint64
     return OK;
 }
 
-/* As etcd does it: one change without a key far ahead, and all before it compacted. */
-static err bump_to(int64_t revision, struct mvcc_store *store)
-{
-    uint8_t room[REVISION_KEY_BYTES_MAX];
-    TRY(mvcc_store_import(store, &(struct mvcc_import){.main = revision}));
-    return mvcc_store_import_bucket(
-        store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
-        revision_key_put((struct revision_key){.main = revision}, room));
-}
-
 static err fill(const struct restored *self, struct storage_build *build,
                 const struct bolt_file *file, struct bolt_fault *fault)
 {
@@ -49,7 +38,7 @@ static err fill(const struct restored *self, struct storage_build *build,
     TRY(storage_build_load(build, file, true, fault));
     TRY(snapshot_load_members(self->founding->members, store));
     if (self->bump_revision)
-        TRY(bump_to(self->metadata.origin.revision, store));
+        TRY(storage_build_bump(build, self->metadata.origin.revision));
     if (facts.v2_store.len) {
         TRY(storage_build_open_store(build));
         if (v2_store_load_tree(facts.v2_store, store).code)

@@ -36,6 +36,7 @@ static const struct row table[] = {
     {START_REFUSE, GOOD_LOG, .with = FACT_OBJECTION},
     {START_TAKE_OVER, GOOD_LOG, .store = ~IS(PART_DAMAGED), .with = FACT_ETCD_IS_NEWER},
     {START_INSTALL, GOOD_LOG, .with = FACT_RECEIVED},
+    {START_JUMP, GOOD_LOG, .store = IS(PART_INTACT), .with = FACT_FORCES | FACT_JUMPS},
     {START_RUN, GOOD_LOG, .store = IS(PART_INTACT)},
     {START_REBUILD, GOOD_LOG, .store = IS(PART_ABSENT), .with = FACT_LOG_SUFFICES},
     {START_REFUSE, GOOD_LOG, .without = FACT_MAY_REPAIR,

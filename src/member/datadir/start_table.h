@@ -56,7 +56,8 @@ enum start_flag {
     FACT_OTHER_CLUSTER = 1 << 11,   /* only members of another cluster answer (survey.h) */
     FACT_REPAIRED_LATELY = 1 << 12, /* repair_record.h */
     FACT_CLAIM_ACCEPTED = 1 << 13,  /* just now, and for these same files */
-    FACT_END = 1 << 14
+    FACT_JUMPS = 1 << 14,           /* forcing leaves voters behind (force_jump.h) */
+    FACT_END = 1 << 15
 };
 
 struct start_facts {
@@ -78,6 +79,7 @@ enum start_action {
     START_JOIN,
     START_TAKE_OVER,
     START_INSTALL,
+    START_JUMP,
     START_REBUILD, /* the store, from the log */
     START_CLAIM,   /* these three replace the member (replacement.h) */
     START_QUARANTINE,

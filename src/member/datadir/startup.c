@@ -7,14 +7,17 @@
 #include "datadir/condemned.h"
 #include "datadir/discover.h"
 #include "datadir/evidence.h"
+#include "datadir/force_jump.h"
 #include "datadir/force_mark.h"
 #include "datadir/force_new.h"
+#include "datadir/forced_out.h"
 #include "datadir/join.h"
 #include "datadir/log_metadata.h"
 #include "datadir/placeholder.h"
 #include "datadir/repair_record.h"
 #include "datadir/replacement.h"
 #include "io/dir.h"
+#include "io/marker.h"
 
 /* A replacement takes five. More mean that the files change under the start. */
 #define ACTIONS_MAX 8
@@ -144,8 +147,12 @@ static err run(struct start *self)
     if (settings->snap_db_placeholder)
         TRY(check(self, placeholder_ensure(self->fs, boot->member_dir),
                   "--snap-db-placeholder: cannot write snap/db in", boot->member_dir));
-    if (settings->force_new_cluster && !boot->is_new)
+    force_jump_log(boot, self->fs);
+    if (settings->force_new_cluster && !boot->is_new) {
         TRY(boot_force_new_cluster(boot, files, self->reason));
+        TRY(check(self, marker_remove(self->fs, boot->member_dir, FORCED_OUT_NAME),
+                  "cannot remove " FORCED_OUT_NAME " in", boot->member_dir));
+    }
     enum start_marker marker = self->seen.facts.marker;
     boot->start.is_rolled_back = marker == MARKER_DOUBTED && !settings->force_new_cluster;
     /* Only now has a forced member left the others for good. */
@@ -159,6 +166,13 @@ static err run(struct start *self)
     if (!self->config.is_tool)
         TRY(force_mark_set(boot, files, settings->force_new_cluster, self->reason));
     return boot_fill_start(boot, self->reason);
+}
+
+static err jump(struct start *self)
+{
+    TRY(boot_prepare(self->boot, &self->config.boot, self->reason));
+    return force_jump_run(self->boot, &self->config.boot, self->config.config->force_bump,
+                          self->config.now_s, self->reason);
 }
 
 /* The damaged store stays in its place until its successor is installed (condemned.h). */
@@ -214,6 +228,8 @@ static err act(struct start *self)
         return import_run(&seen->import, self->reason);
     case START_INSTALL:
         return boot_install(self->boot, &self->config.boot, self->reason);
+    case START_JUMP:
+        return jump(self);
     case START_REBUILD:
         return rebuild(self);
     case START_CLAIM: /* it takes seconds, so the files are judged again before they are moved */
@@ -239,6 +255,8 @@ static const char *problem_of(const struct observation *seen, err e)
     enum start_peers peers = seen->facts.peers;
     if (seen->decision.action == START_DISCOVER || seen->has_failed_discovery)
         return PROBLEM_ID("discovery");
+    if (seen->is_forced_out)
+        return PROBLEM_ID("forced-out");
     if (err_is(e, ERR_ACCESS) || err_is(e, ERR_READ_ONLY))
         return PROBLEM_ID("owner");
     if (err_is(e, ERR_DISK_FULL))

@@ -33,6 +33,15 @@ static struct state_auth_config auth_config_of(const struct config *config)
                                       .hash_password = store_settings_hash_password};
 }
 
+bool store_settings_load_for_tool(struct config *config, int argc, char *const *argv,
+                                  const char **ret_reason)
+{
+    if (config_load(config, argc, argv, (char *const[]){NULL}, ret_reason) != CONFIG_GO)
+        return false;
+    config->max_learners = MEMBERS_MAX;
+    return true;
+}
+
 struct store_settings store_settings_of(const struct config *config)
 {
     /* With relief for the quota, the replica enforces it (replica/relief.h). */

@@ -13,6 +13,12 @@ struct store_settings {
     struct state_config state; /* without store, epoch and member_id */
 };
 
+/* As config_load, for a tool that does not know the member's settings. The number of learners gets
+ * no limit, or the tool would refuse the store, or drop a learner that the log adds. The other
+ * defaults do no harm: the quota changes only an entry's answer, every start raises a short lease
+ * to its own minimum, and a password works at any cost of bcrypt. Returns false if it fails. */
+bool store_settings_load_for_tool(struct config *config, int argc, char *const *argv,
+                                  const char **ret_reason);
 /* The texts are borrowed from `config`. */
 struct store_settings store_settings_of(const struct config *config);
 /* --bcrypt-cost, or the default if that is out of range. */

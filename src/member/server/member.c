@@ -7,6 +7,7 @@
 #include "base/metrics.h"
 #include "base/pages.h"
 #include "base/seed.h"
+#include "datadir/forced_out.h"
 #include "datadir/startup.h"
 #include "observe/runtime_metrics.h"
 #include "server/acts.h"
@@ -107,10 +108,21 @@ static void leave_soon(struct member_run *self)
     leave(self, LEAVE_MS);
 }
 
+static void record_forced_out(struct member_run *self)
+{
+    const char *dir = self->life->boot.member_dir;
+    err e = forced_out_record(&self->fs, dir);
+    if (e.code)
+        LOGE("cannot record that a new cluster goes on without this member; disable its service",
+             LOG_STR("dir", dir), LOG_ERR(e), LOG_PROBLEM("forced-out"));
+}
+
 static void told_removed(void *ctx, bool by_force)
 {
     struct member_run *self = ctx;
     self->was_told_removed = true;
+    if (by_force && !self->was_forced_out)
+        record_forced_out(self);
     self->was_forced_out |= by_force;
     replica_told_removed(self->life->replica, io_loop_now_ms(self->loop));
     leave(self, LEAVE_TOLD_MS);
@@ -344,11 +356,9 @@ static void report_removed(void)
                        "to bring it back, move its data away and run etcdctl member add");
 }
 
-static void report_forced_out(const struct member_run *self)
+static void report_forced_out(struct member_run *self)
 {
-    static const char remedy[] =
-        "keep the data directory, and save it with etcdutl snapshot salvage FILE --data-dir DIR "
-        "--replay-wal before you add this host again";
+    const char *remedy = forced_out_remedy(self->life->boot.member_dir, &self->reasons);
     LOGW("keep this member's data: it may hold writes that the forced member lacks",
          LOG_STR("data-dir", self->config->data_dir), LOG_STR("way-out", remedy),
          LOG_PROBLEM("forced-out"));

@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/store_checkpoint.h"
+#include "revlog/revision_key.h"
 #include "state/snapshot_load.h"
 #include "state/snapshot_stream.h"
 #include "storage/sorted_import.h"
@@ -240,6 +241,17 @@ err storage_build_feed(struct storage_build *self, struct bytes piece, bool *ret
     TRY(storage_build_spill(self));
     *ret_is_whole = self->stream.has_ended;
     return OK;
+}
+
+err storage_build_bump(struct storage_build *self, int64_t revision)
+{
+    uint8_t room[REVISION_KEY_BYTES_MAX];
+    const struct mvcc_import change = {.main = revision};
+    TRY(self->sorted ? sorted_import_append_linked(self->sorted, &change, 0, false)
+                     : mvcc_store_import(self->store, &change));
+    return mvcc_store_import_bucket(
+        self->store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
+        revision_key_put((struct revision_key){.main = revision}, room));
 }
 
 static err give_name(struct storage_build *self)

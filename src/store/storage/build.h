@@ -49,6 +49,9 @@ MUST err storage_build_load(struct storage_build *self, const struct bolt_file *
 /* In place of load, and only without_index: the next bytes of a stream (state/snapshot_stream.h).
  * *ret_is_whole: they were its last. Fails: as snapshot_stream_feed; ERR_DISK_FULL; ERR_IO. */
 MUST err storage_build_feed(struct storage_build *self, struct bytes piece, bool *ret_is_whole);
+/* After load or feed, as etcd's --bump-revision with --mark-compacted: one change without a key at
+ * this revision, and all before it compacted. Fails: ERR_CORRUPT if the store has reached it. */
+MUST err storage_build_bump(struct storage_build *self, int64_t revision);
 /* For what the caller imports itself. */
 struct mvcc_store *storage_build_store(struct storage_build *self);
 /* Ends the import early, for a caller that has to read the store or delete from it. From now on the

@@ -109,6 +109,7 @@ static const char *report(struct host *host, const struct observation *seen)
     switch (is_young_etcd ? START_TAKE_OVER : seen->decision.action) {
     case START_RUN:
     case START_INSTALL:
+    case START_JUMP:
         if (seen->boot->store.state)
             v2_users_check(host, mvcc_store_view(seen->boot->store.mvcc));
         return TEXT("would run with the data in %s", dir);
@@ -202,9 +203,9 @@ void preview_start(struct host *host, struct peer_fetch_config fetch)
         epoch_init(&epoch);
         boot_init(boot, &config.boot);
         observation_make(&seen, boot, &config, 0);
-        is_final = seen.decision.action == START_RUN || seen.decision.action == START_TAKE_OVER ||
-                   seen.facts.log == PART_ABSENT || !member_runs(host) ||
-                   tries == TRIES_BESIDE_MEMBER;
+        is_final = seen.decision.action == START_RUN || seen.decision.action == START_JUMP ||
+                   seen.decision.action == START_TAKE_OVER || seen.facts.log == PART_ABSENT ||
+                   !member_runs(host) || tries == TRIES_BESIDE_MEMBER;
         /* Damage stays where it is. */
         bool seems_damaged = seen.facts.log != PART_INTACT || seen.facts.store != PART_INTACT;
         const char *reason = TEXT("%s", seen.cause.reason ?: "");

@@ -55,11 +55,10 @@ static err refuse(struct exporting *self, err e, const char *what)
 /* The settings that a start looks at, all else as it is by default. */
 static err settings(struct exporting *self)
 {
-    char *const none[] = {NULL};
     char *args[] = {arena_printf(self->arena, "--data-dir=%s", self->options->data_dir),
                     arena_printf(self->arena, "--wal-dir=%s", self->options->wal_dir)};
     const char *reason = NULL;
-    if (config_load(&self->config, 2, args, none, &reason) == CONFIG_GO)
+    if (store_settings_load_for_tool(&self->config, 2, args, &reason))
         return OK;
     *self->ret_reason = arena_printf(self->arena, "%s", reason ? reason : "bad directory");
     return ERR_USAGE;

@@ -154,7 +154,7 @@ static err look_at_log(struct salvage *self)
 static err open_store(struct salvage *self)
 {
     struct config AUTO(config_done) defaults;
-    CHECK(config_load(&defaults, 0, NULL, (char *const[]){NULL}, self->ret_reason) == CONFIG_GO);
+    CHECK(store_settings_load_for_tool(&defaults, 0, NULL, self->ret_reason));
     const struct store_settings settings = store_settings_of(&defaults);
     const struct storage_store_config config = {.fs = &self->fs,
                                                 .dir = self->result.store_dir,

@@ -30,6 +30,7 @@ SIGNS_OF_DAMAGE = re.compile(r'"level":"(warn|error|fatal)".*"msg":"[^"]*'
 SYNC_FILE_RANGE_WRITE = 2
 NEVER = 1 << 30  # flushes
 MEMBERS_MAX = 7
+JUMP = 1000000
 
 
 class LostWrites(AssertionError):
@@ -416,10 +417,11 @@ def forcing(stage):
     stage.check()
     stage.cut_now()
     del stage.members[1:]
-    stage.cluster.flags = ["--force-new-cluster"]
-    for _ in range(2):
-        stage.cut_start(stage.members, 30, 1.5)
+    stage.cluster.flags = ["--force-new-cluster", "--force-new-cluster-bump-amount=%d" % JUMP]
+    for flushes in (10, 20, 30, 45):
+        stage.cut_start(stage.members, flushes, 1.5)
     stage.check()
+    assert answer_of(stage.members[0], lambda client: client.get(b"written")).header.revision // JUMP == 1
     stage.cut_now()
     stage.cluster.flags = []
     stage.check()

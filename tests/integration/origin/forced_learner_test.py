@@ -11,7 +11,7 @@ from pathlib import Path
 from harness import foreign
 from harness.client import wait_same
 from harness.membership import add_learner, remove
-from harness.origins import Stopped, freeze, release_tools, shown, wait_one_history, write
+from harness.origins import Stopped, freeze, jumps_of, release_tools, shown, wait_one_history, write
 from harness.programs import run
 from harness.verdict import leave
 
@@ -52,7 +52,7 @@ def a_lost_site_is_given_up(voters, standby):
     freeze(silent)
     standby.flags.append(FORCE)
     standby.start().wait_healthy()
-    assert shown(standby)[0] == revision - 1
+    assert jumps_of(standby) == [(revision - 1, shown(standby)[0])]
     last.wait_exit(0)
     silent.signal(signal.SIGCONT)
     silent.wait_exit(0)

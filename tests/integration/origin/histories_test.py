@@ -8,7 +8,7 @@ import sys
 from harness import membership
 from harness.client import wait_leader, wait_same
 from harness.findings import Report
-from harness.origins import OTHER_HISTORY, Stopped, keep_copy, restore, roll_back, shown, wait_one_history, write
+from harness.origins import OTHER_HISTORY, Stopped, jumps_of, keep_copy, restore, roll_back, shown, wait_one_history, write
 from harness.programs import etcdctl
 from harness.snapshots import Tools
 from harness.verdict import leave
@@ -51,7 +51,8 @@ def majority_loses_data(cluster, lose):
     good.flags = ["--force-new-cluster"]
     good.start().wait_healthy()
     good.flags = []
-    assert shown(good) == (revision, b"real")
+    (before, after), = jumps_of(good)
+    assert before == revision and shown(good) == (after, b"real")
     return snapshot
 
 

@@ -97,7 +97,8 @@ def moved_to_a_removed_members_host():
         first, second = cluster.start().members
         revision, moved_id = write(first, 1), membership.id_of(first, first)
         cluster.halt()
-        second.dir, second.wal_dir, second.flags = first.dir, first.wal_dir, ["--force-new-cluster"]
+        second.dir, second.wal_dir = first.dir, first.wal_dir
+        second.flags = ["--force-new-cluster", "--force-new-cluster-bump-amount=0"]  # a jump would begin the log anew
         second.start().wait_healthy()
         assert membership.ctl(second, "member", "update", moved_id, "--peer-urls", second.peer_url)[0] == 0
         second.stop()

@@ -25,7 +25,10 @@ from ..module_utils.etcdctl import our_programs
 from ..module_utils.host import DOWNLOAD, Failure, Host, Result
 
 # The member's settings that bear on what its entries do.
-KEPT_SETTINGS = ("name", "quota-backend-bytes", "max-request-bytes", "enable-v2", "cluster-version-max")
+KEPT_SETTINGS = ("name", "quota-backend-bytes", "max-request-bytes", "enable-v2", "cluster-version-max",
+                 "max-learners")
+# The restore raises the revision. It is a variable, because 0.8.0 rejects the flag.
+KEEP_REVISION = "ETCD_FORCE_NEW_CLUSTER_BUMP_AMOUNT=0"
 ISOLATED = ("unshare", "--net", "env", "-i")
 
 
@@ -33,7 +36,7 @@ def apply_log(host: Host, programs: Path, copy: Path) -> None:
     """A follower has the last acknowledged writes only in its log, so a plain snapshot would lack them. A forced
     start applies them. It has no network, so neither a client nor a former peer meets it."""
     own, log = service.settings(host), copy / "log"
-    command = [*ISOLATED, str(programs / "etcd"), "--force-new-cluster", f"--data-dir={copy}",
+    command = [*ISOLATED, KEEP_REVISION, str(programs / "etcd"), "--force-new-cluster", f"--data-dir={copy}",
                "--listen-client-urls=http://0.0.0.0:2379", "--advertise-client-urls=http://127.0.0.1:2379",
                "--listen-peer-urls=http://0.0.0.0:2380",
                *(f"--{name}={own[name]}" for name in KEPT_SETTINGS if name in own)]

@@ -6,7 +6,8 @@ restore_into_staging() {
     if [ -n "${RESTORE_MEMBER:-}${RESTORE_UNDO:-}" ]; then
         [ -n "${origin:-}" ] || has_data || fail "restore.member names a Pod without data"
         cp -a "${origin:-data}" staging/survivor
-        ETCD_FORCE_NEW_CLUSTER=true with_private_member staging/survivor etcdctl snapshot save $snapshot
+        ETCD_FORCE_NEW_CLUSTER=true ETCD_FORCE_NEW_CLUSTER_BUMP_AMOUNT=0 \
+            with_private_member staging/survivor etcdctl snapshot save $snapshot
         rm -rf staging/survivor
         [ -z "${origin:-}" ] || [ -z "$RESTORE_BUMP" ] || RESTORE_BUMP=$((RESTORE_BUMP + $(revisions_beyond $snapshot)))
     elif [ -n "${RESTORE_UPLOAD:-}" ]; then

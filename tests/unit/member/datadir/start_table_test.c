@@ -34,6 +34,8 @@ static bool is_safe(struct start_facts f, enum start_action action)
     if (!is_judged(f))
         return action == START_REFUSE || action == START_WAIT;
     bool keeps_id = trusts_log(f) && !HAS(OBJECTION);
+    bool is_open = keeps_id && f.store == PART_INTACT && !HAS(RECEIVED) && !HAS(ETCD_IS_NEWER);
+    bool jumps = HAS(FORCES) && HAS(JUMPS);
     bool replaces = !trusts_log(f) && HAS(MAY_REPLACE) && !HAS(FORCES);
     bool is_listed = f.peers == PEERS_KNOWN || f.peers == PEERS_ADDED || f.peers == PEERS_NEW;
     bool is_unknown = f.peers == PEERS_NOBODY || f.peers == PEERS_SILENT || f.peers == PEERS_NEW;
@@ -45,7 +47,9 @@ static bool is_safe(struct start_facts f, enum start_action action)
     case START_SURVEY:
         return f.peers == PEERS_UNASKED;
     case START_RUN:
-        return keeps_id && f.store == PART_INTACT && !HAS(RECEIVED) && !HAS(ETCD_IS_NEWER);
+        return is_open && !jumps;
+    case START_JUMP:
+        return is_open && jumps;
     case START_TAKE_OVER:
         return keeps_id && HAS(ETCD_IS_NEWER);
     case START_INSTALL:
