@@ -21,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#define LAST_SIGHT_MS        2000 /* without that note, no change is lost */
 #define DRAIN_MS             10000
 #define ABANDON_MS           2000
 #define CALLS_UNTIL_STOP     3 /* that the watcher may make before it sees the stop */
@@ -177,13 +178,17 @@ static int run_threads(struct ctl *ctl, const struct follow_settings *settings)
     uint64_t until_ms = clock_mono_ms() + CALLS_UNTIL_STOP * ctl_timeout_ms(ctl);
     bool has_watcher_ended = joins(watcher, until_ms + ABANDON_MS);
     int code = follow_drains(&follow, DRAIN_MS) && has_watcher_ended ? CTL_OK : CTL_ERROR;
+    if (!code && !settings->is_for_one_base) {
+        follow_enqueue_last_sight(&follow);
+        (void)follow_drains(&follow, LAST_SIGHT_MS);
+    }
     follow_end(&follow, &follow.abandoning);
     if (code)
         LOGE("stopped with changes that are not in the archive", LOG_PROBLEM("archive-behind"));
     else
         LOGI("stopped", LOG_INT("revision", follow_stored(&follow).position.revision));
     code = lacks_base ? CTL_ERROR : code;
-    until_ms += DRAIN_MS + ABANDON_MS;
+    until_ms += DRAIN_MS + LAST_SIGHT_MS + ABANDON_MS;
     if (!has_watcher_ended || !joins(writer, until_ms) || !joins(keeper, until_ms) ||
         !joins(pruner, until_ms) || !joins(merger, until_ms) || !joins(driller, until_ms)) {
         LOGW("shutdown timed out waiting for the storage or the cluster; exiting",

@@ -1,12 +1,14 @@
 #include "archiver/follow.h"
 
 #include "archive/fork.h"
+#include "archive/writer.h"
 #include "archiver/follow_metrics.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
 
 #define QUEUE_BYTES_MAX ((size_t)12 << 20)
@@ -240,6 +242,17 @@ err follow_enqueue(void *follow, const struct archive_name *name, struct bytes o
     self->queued_bytes += sizeof(*item) + item->bytes;
     unlock_changed(self);
     return OK;
+}
+
+void follow_enqueue_last_sight(struct follow *self)
+{
+    const struct follow_mark mark = follow_stored(self);
+    AUTO(archive_writer_done) struct archive_writer note = {.emit = follow_enqueue, .ctx = self};
+    if (!mark.timeline || !mark.current_ms)
+        return;
+    archive_writer_begin(&note, mark.timeline, ARCHIVE_CHANGES, mark.position.revision);
+    note.name.time_ms -= MIN(clock_mono_ms() - mark.current_ms, note.name.time_ms);
+    (void)archive_writer_finish(&note, &mark.position, mark.position.digest).code;
 }
 
 bool follow_has_room(struct follow *self)

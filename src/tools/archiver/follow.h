@@ -134,6 +134,10 @@ MUST err follow_put(struct follow *self, struct archive *archive, const struct a
 MUST err follow_enqueue(void *follow, const struct archive_name *name, struct bytes object);
 /* The mark becomes the stored one once everything that is queued has been written. */
 void follow_enqueue_mark(struct follow *self, const struct follow_mark *mark);
+/* After the watcher has ended and the queue has drained: a note with the time at which the cluster
+ * was last seen. An idle cluster leaves no other object, and may be restored before the next
+ * archiver starts. */
+void follow_enqueue_last_sight(struct follow *self);
 bool follow_has_room(struct follow *self);
 /* Whether the queue is empty, or becomes so within that time. */
 bool follow_drains(struct follow *self, uint64_t ms);
