@@ -82,8 +82,10 @@ static void end_for_former_leader(const struct peer_bridge *self, uint64_t leade
     (void)snprintf(
         what, sizeof(what),
         "member %llx still leads the cluster from before this member's restore, bootstrap or "
-        "--force-new-cluster. Stop the members of that cluster, and start this one "
-        "again. To keep their data instead, " REMEDY_REPLACE,
+        "--force-new-cluster. If that cluster has the data that you want, leave it running, "
+        "and " REMEDY_REPLACE
+        ". Only to discard its data, stop the members of that cluster, "
+        "restore or empty them too, and start this one again",
         (unsigned long long)leader);
     exit_for(self, what, ERR_MISMATCH, PROBLEM_ID("former-cluster"));
 }

@@ -137,7 +137,7 @@ def etcd_calls_a_forced_founder():
         for member in others:
             member.start()
         first.wait_exit(1)
-        assert first.log_lines('"fatal"', "Stop the members of that cluster")
+        assert first.log_lines('"fatal"', "leave it running", "stop the members of that cluster")
         first.flags.append("--force-new-cluster")
         since = first.log_size()
         first.start().wait_for_log(OTHER_HISTORY, since=since)
