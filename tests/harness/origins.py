@@ -70,7 +70,7 @@ def restore(tools, snapshot, member, *more):
     shutil.rmtree(member.dir, ignore_errors=True)
     tools(tools.utl, "snapshot", "restore", snapshot, "--data-dir", member.dir, "--name", member.name,
           "--initial-cluster", member.cluster.initial_cluster(), "--initial-advertise-peer-urls", member.peer_url,
-          "--initial-cluster-token", member.cluster.token, *more)
+          "--initial-cluster-token", member.cluster.token, *tools.unbumped(), *more)
 
 
 def write(member, count, value=b"v"):

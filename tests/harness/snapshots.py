@@ -1,7 +1,7 @@
 """Saves snapshots with the tools, and starts clusters from them."""
 import json
 
-from harness.cluster import Cluster
+from harness.cluster import Cluster, debian_etcdctl
 from harness.programs import run
 
 SAVE_S_MAX = 600  # etcdctl saves at a low priority, so a large store takes long beside other tests
@@ -31,10 +31,15 @@ class Tools:
     def status(self, path):
         return json.loads(self(self.utl, "snapshot", "status", path, "-w", "json"))
 
+    def unbumped(self):
+        """The flags with which a restore keeps the revision and the token."""
+        return [] if self.utl == debian_etcdctl() else ["--bump-revision=0"]
+
     def restore(self, path, directory, name, cluster, url, *more):
+        """Without a bump, unless `more` has one."""
         self(self.utl, "snapshot", "restore", path, "--data-dir", directory, "--name", name,
              "--initial-cluster", cluster, "--initial-advertise-peer-urls", url,
-             "--initial-cluster-token", "restored", *more)
+             "--initial-cluster-token", "restored", *self.unbumped(), *more)
 
 
 class Restored(Cluster):

@@ -4,12 +4,10 @@
 #include "backup/moment.h"
 #include "base/units.h"
 #include "pitr/snapshot_maker.h"
+#include "state/default_bump.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
-
-/* Clients may have seen revisions that never reached the archive. */
-#define BUMP_MARGIN 1000000000
 
 #define O struct snapshot_options
 const struct flag snapshot_flags[] = {
@@ -22,7 +20,8 @@ const struct flag snapshot_flags[] = {
 };
 #undef O
 
-/* If a timeline was not listed to its end, a second margin covers what follows its newest base. */
+/* If a timeline was not listed to its end, the bump's margin covers what follows its newest base.
+ */
 static uint64_t highest_revision(const struct archive_catalog *catalog)
 {
     uint64_t highest = 0;
@@ -31,8 +30,7 @@ static uint64_t highest_revision(const struct archive_catalog *catalog)
         if (timeline->span_count)
             highest = MAX(highest, (uint64_t)timeline->spans[timeline->span_count - 1].last);
         if (timeline->is_cut)
-            highest = MAX(highest, (uint64_t)timeline->bases.items[timeline->bases.count - 1].last +
-                                       BUMP_MARGIN);
+            highest = MAX(highest, (uint64_t)timeline->bases.items[timeline->bases.count - 1].last);
     }
     return highest;
 }
@@ -70,16 +68,18 @@ static void tell_lacks(struct snapshot_maker *self)
 static void tell(struct snapshot_maker *self)
 {
     const struct archive_image *image = &self->image;
-    uint64_t behind =
-        highest_revision(&self->source.catalog) - (uint64_t)archive_image_last_change(image);
+    int64_t saved = archive_image_last_change(image);
+    int64_t highest = (int64_t)highest_revision(&self->source.catalog);
     (void)printf("Snapshot saved at %s\n", self->output.path);
     (void)printf("Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64 " keys and %zu leases\n",
                  self->goal.timeline->number, image->goal, image->key_count, image->leases.count);
     tell_lacks(self);
-    (void)printf(
-        "For clients with caches, such as Kubernetes, restore with --bump-revision %" PRIu64
-        " --mark-compacted\n",
-        behind + BUMP_MARGIN);
+    /* Clients may also have seen revisions that never reached the archive. */
+    if (highest - saved >= DEFAULT_BUMP / 2)
+        (void)printf(
+            "Clients have seen much higher revisions, so restore with a new token and "
+            "--bump-revision %" PRIu64 " --mark-compacted\n",
+            default_bump_passing(saved, highest));
 }
 
 int backup_run_snapshot(struct ctl *ctl, const void *options_ptr, struct strings args)

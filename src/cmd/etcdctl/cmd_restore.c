@@ -5,6 +5,7 @@
  * If the service would use another directory for its data or its log, or the cluster has no member
  * of this name, nothing is restored. */
 #include "base/check.h"
+#include "cli/text.h"
 #include "config/cluster_list.h"
 #include "config/service_settings.h"
 #include "etcdctl/restore.h"
@@ -14,16 +15,14 @@
 #include "offline/set_aside.h"
 #include "offline/snapshot_file.h"
 #include "snapshot/restoring.h"
+#include "state/default_bump.h"
 #include "state/ids.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#define BUMP_STEP UINT64_C(1000000000) /* more writes than a wrong restore is expected to get */
 
 #define O struct restore_command_options
 const struct flag restore_flags[] = {
@@ -42,10 +41,7 @@ const struct flag restore_flags[] = {
                 "file of ETCD_ variables; empty means the settings of etcd.service"),
     BOOL_FLAG(O, skip_hash_check, "skip-hash-check",
               "do not check the SHA-256; needed for a db file copied from a data directory"),
-    INT_FLAG(O, bump_revision, "bump-revision", "0",
-             "add this number to the revision, so that clients never see it go back"),
-    BOOL_FLAG(O, mark_compacted, "mark-compacted",
-              "mark the snapshot's revisions as compacted, so that watchers start afresh"),
+    RESTORING_BUMP_FLAGS(O),
     BOOL_FLAG(O, set_aside, "set-aside",
               "replace a stopped member, and keep its data in " SET_ASIDE_FOLDER " for an undo"),
     {0},
@@ -192,46 +188,27 @@ static bool are_same_members(const char *given, const char *saved, struct arena 
     return ours.count == theirs.count;
 }
 
-/* Quoted for a shell. A snapshot's text must not command the terminal either. */
-static void print_word(const char *value)
+static void print_flag(const char *flag, const char *value, struct arena *arena)
 {
-    bool is_plain = true;
-    for (const char *at = value; *at; at++)
-        is_plain &= isalnum((unsigned char)*at) || strchr("%+,-./:=@_", *at);
-    (void)fprintf(stderr, " %s", is_plain ? value : "'");
-    if (is_plain)
-        return;
-    for (const char *at = value; *at; at++)
-        if (*at == '\'')
-            (void)fputs("'\\''", stderr);
-        else
-            (void)fputc(iscntrl((unsigned char)*at) ? '?' : *at, stderr);
-    (void)fputc('\'', stderr);
-}
-
-static void print_flag(const char *flag, const char *value)
-{
-    if (!value[0])
-        return;
-    (void)fprintf(stderr, " --%s", flag);
-    print_word(value);
+    if (value[0])
+        (void)fprintf(stderr, " --%s %s", flag, text_shell_word(value, arena));
 }
 
 static void print_command(const struct restore_command_options *options,
-                          const struct restore_options *restore, const char *members)
+                          const struct restore_options *restore, const char *members,
+                          struct arena *arena)
 {
     (void)fputs("  etcdctl restore", stderr);
-    print_flag("backup-dir", restore->snapshot);
-    print_flag("config", options->settings);
-    print_flag("data-dir", options->data_dir);
-    print_flag("wal-dir", options->wal_dir);
-    print_flag("name", options->name);
-    print_flag("initial-advertise-peer-urls", options->advertise_peer_urls);
-    print_flag("initial-cluster", members);
-    print_flag("initial-cluster-token", restore->initial_cluster_token);
-    if (restore->bump_revision)
-        (void)fprintf(stderr, " --bump-revision %" PRIu64 " --mark-compacted",
-                      restore->bump_revision);
+    print_flag("backup-dir", restore->snapshot, arena);
+    print_flag("config", options->settings, arena);
+    print_flag("data-dir", options->data_dir, arena);
+    print_flag("wal-dir", options->wal_dir, arena);
+    print_flag("name", options->name, arena);
+    print_flag("initial-advertise-peer-urls", options->advertise_peer_urls, arena);
+    print_flag("initial-cluster", members, arena);
+    print_flag("initial-cluster-token", restore->initial_cluster_token, arena);
+    if (!restore->has_default_bump)
+        (void)fprintf(stderr, " %s", restoring_bump_flags(restore->bump_revision, arena));
     (void)fputs(restore->sets_aside ? " --set-aside" : "", stderr);
     (void)fputs(restore->skip_hash_check ? " --skip-hash-check\n" : "\n", stderr);
 }
@@ -262,11 +239,11 @@ static int check_implied_members(const struct restore_command_options *options,
         (void)fputs(
             "To restore the saved cluster, give each of its voters this file, list and token:\n",
             stderr);
-        print_command(options, restore, saved);
+        print_command(options, restore, saved, arena);
     }
     if (implied[0]) {
         (void)fputs("To make a new cluster of the members in the settings instead:\n", stderr);
-        print_command(options, restore, config_list_text(arena, implied));
+        print_command(options, restore, config_list_text(arena, implied), arena);
     }
     return code;
 }
@@ -292,7 +269,7 @@ static void print_replacing_command(struct restore_command_options options,
     options.wal_dir = restore.wal_dir[0] ? io_path_absolute(restore.wal_dir, arena) : "";
     options.settings = options.settings[0] ? io_path_absolute(options.settings, arena) : "";
     restore.sets_aside = true;
-    print_command(&options, &restore, config_list_text(arena, restore.initial_cluster));
+    print_command(&options, &restore, config_list_text(arena, restore.initial_cluster), arena);
 }
 
 static bool shares_a_member(const struct membership *restored, const char *snapshot,
@@ -312,17 +289,18 @@ static void warn_of_token(const struct restore_command_options *options,
                           struct restore_options restore, const char *hosts_token,
                           struct arena *arena)
 {
-    const char *token = restore.initial_cluster_token;
+    const char *token = restore_token(&restore, arena);
     struct membership *members;
     if (membership_parse_initial(bytes_str(config_list_text(arena, restore.initial_cluster)),
                                  bytes_str(token), &members)
             .code)
         return;
     bool is_alone = members->count == 1;
-    bool was_used = !options->token[0] || strcmp(token, hosts_token) == 0 ||
-                    shares_a_member(members, restore.snapshot, arena);
+    bool was_used =
+        strcmp(token, hosts_token) == 0 || shares_a_member(members, restore.snapshot, arena);
     membership_free(members);
-    if (is_alone)
+    /* The restore begins above the replaced data, so that data had another origin. */
+    if (is_alone || (!was_used && restore.ret_replaced->revision))
         return;
     (void)fputs(was_used ? "Warning: this restore keeps the cluster's token, so a host"
                          : "If these hosts have used this token before, a host",
@@ -336,9 +314,27 @@ static void warn_of_token(const struct restore_command_options *options,
     print_replacing_command(*options, restore, arena);
 }
 
+/* An explicit bump keeps the token, so this command has a new one. */
+static void print_passing_command(const struct restore_command_options *options,
+                                  struct restore_options restore, struct arena *arena)
+{
+    restore.has_default_bump = false;
+    restore.bump_revision = restore.ret_replaced->sufficient_bump;
+    restore.initial_cluster_token =
+        new_token("restored", restore.initial_cluster_token, restore.bump_revision, arena);
+    restore.snapshot = io_path_absolute(restore.snapshot, arena);
+    (void)fputs(
+        "If the other members still serve, do not restore: start this one again, or replace it.\n"
+        "To restore the cluster, stop all members, and run this, with the same token and bump on "
+        "all hosts, also on those that are restored already:\n",
+        stderr);
+    print_replacing_command(*options, restore, arena);
+}
+
 /* ── The way back ───────────────────────────────────────────────────────────────────────────── */
 
-static void print_saving(const struct set_aside_list *old, const char *data, const char *file)
+static void print_saving(const struct set_aside_list *old, const char *data, const char *file,
+                         struct arena *arena)
 {
     if (old->is_etcds) {
         (void)fprintf(stderr,
@@ -352,10 +348,9 @@ static void print_saving(const struct set_aside_list *old, const char *data, con
     (void)fputs(old->count ? "To undo the restore, save the data that was last set aside:\n"
                            : "To undo the restore, save the data that you have moved to OLD:\n",
                 stderr);
-    (void)fputs("  etcdutl snapshot salvage", stderr);
-    print_word(file);
-    print_flag("data-dir", old->newest);
-    print_flag("wal-dir", old->newest_wal);
+    (void)fprintf(stderr, "  etcdutl snapshot salvage %s", text_shell_word(file, arena));
+    print_flag("data-dir", old->newest, arena);
+    print_flag("wal-dir", old->newest_wal, arena);
     (void)fputs(
         " --replay-wal\n"
         "It must print the same cluster and history for each member. Copy the file with the "
@@ -392,10 +387,11 @@ static void print_undo(const struct restore_command_options *options, struct res
                                       .newest_wal = undo.wal_dir[0] ? "OLD_WAL" : ""};
     undo.snapshot = old.is_etcds ? "undo.db" : arena_printf(arena, "%s/undo.db", old.newest);
     undo.skip_hash_check = false;
-    undo.initial_cluster_token = new_token("undone", undo.initial_cluster_token, 0, arena);
+    undo.initial_cluster_token = new_token("undone", restore_token(&undo, arena), 0, arena);
+    undo.has_default_bump = false;
     /* Rounded, so that hosts agree even if each has restored a backup of its own. */
-    undo.bump_revision = ((uint64_t)undo.ret_origin->revision / BUMP_STEP + 2) * BUMP_STEP;
-    print_saving(&old, data, undo.snapshot);
+    undo.bump_revision = (uint64_t)(undo.ret_origin->revision / DEFAULT_BUMP + 2) * DEFAULT_BUMP;
+    print_saving(&old, data, undo.snapshot, arena);
     (void)fputs("Stop all members, and run this, with the same token and bump on all hosts:\n",
                 stderr);
     print_replacing_command(*options, undo, arena);
@@ -417,9 +413,10 @@ static int find_backup(const char *path, struct arena *arena, struct restore_opt
     return CTL_OK;
 }
 
-static int resolve(const struct restore_command_options *options, struct arena *arena,
+static int resolve(struct ctl *ctl, const struct restore_command_options *options,
                    struct restore_options *restore, const char **ret_hosts_token)
 {
+    struct arena *arena = &ctl->arena;
     struct service_member service;
     const char *source;
     int code = read_service(options->settings, arena, &service, &source);
@@ -441,7 +438,8 @@ static int resolve(const struct restore_command_options *options, struct arena *
         restore->advertise_peer_urls = "http://localhost:2380";
     code = resolve_dirs(options, &service, arena, restore);
     if (code == CTL_OK)
-        code = restoring_set_bump(options->bump_revision, options->mark_compacted, restore);
+        code = restoring_set_bump(&ctl->own_flags, options->bump_revision, options->mark_compacted,
+                                  restore);
     if (code == CTL_OK)
         code = find_backup(options->backup_dir, arena, restore);
     if (code == CTL_OK && !options->initial_cluster[0])
@@ -453,12 +451,17 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
 {
     const struct restore_command_options *options = opaque;
     struct origin origin;
-    struct restore_options restore = {
-        .snapshot = "", .data_dir = "", .wal_dir = "", .for_service = true, .ret_origin = &origin};
+    struct restore_replaced replaced = {0};
+    struct restore_options restore = {.snapshot = "",
+                                      .data_dir = "",
+                                      .wal_dir = "",
+                                      .for_service = true,
+                                      .ret_origin = &origin,
+                                      .ret_replaced = &replaced};
     const char *hosts_token = "";
     if (args.count)
         return ctl_fail(CTL_BAD_ARGS, "restore takes no arguments");
-    int code = resolve(options, &ctl->arena, &restore, &hosts_token);
+    int code = resolve(ctl, options, &restore, &hosts_token);
     const char *where =
         code && restore.data_dir[0] ? set_aside_whereabouts(restore.data_dir, &ctl->arena) : NULL;
     if (where)
@@ -466,9 +469,12 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
     bool sets_aside = restore.sets_aside && restore_finds_member(restore.data_dir, &ctl->arena);
     if (code == CTL_OK)
         code = restoring_run(&restore, false, &ctl->arena);
+    if (replaced.sufficient_bump)
+        print_passing_command(options, restore, &ctl->arena);
     if (code)
         return code;
-    (void)printf("Restored %s from %s into %s\n", restore.name, restore.snapshot, restore.data_dir);
+    (void)printf("Restored %s from %s into %s\n", text_shell_word(restore.name, &ctl->arena),
+                 restore.snapshot, restore.data_dir);
     (void)fflush(stdout);
     print_undo(options, restore, sets_aside, &ctl->arena);
     warn_of_token(options, restore, hosts_token, &ctl->arena);

@@ -42,10 +42,7 @@ static void tell_what_it_may_lack(const struct salvage_result *result)
     if (result->has_lost_dead_bits)
         (void)fputs("It may hold keys that were deleted, because a .dead file is damaged.\n",
                     stderr);
-    (void)fputs(
-        "Other members and backups may have newer data. Restore the newest, with "
-        "--bump-revision and --mark-compacted.\n",
-        stderr);
+    (void)fputs("Other members and backups may have newer data. Restore the newest.\n", stderr);
 }
 
 int etcdutl_run_salvage(struct ctl *ctl, const void *opaque, struct strings args)

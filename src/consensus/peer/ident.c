@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/number.h"
+#include "state/default_bump.h"
 
 /* "3.7.1", "3.6.0-rc.2", "3.5": what follows the minor number says nothing about the protocol. */
 err peer_cluster_version_parse(struct bytes text, struct cluster_version *ret_version)
@@ -229,5 +230,8 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
                                                  .theirs = theirs});
     if (peer)
         peer->cluster_said = true;
-    return "cluster ID mismatch";
+    /* The caller may be a host that the restore has missed, with the only copy of the newest
+     * writes. After etcd's text, it logs a line on which Bitnami's start script deletes its data.
+     */
+    return self->origin.revision > DEFAULT_BUMP ? RESTORED_CLUSTER_TEXT : "cluster ID mismatch";
 }

@@ -204,8 +204,10 @@ void peer_refused(struct peer *self, const char *way, unsigned status, struct by
         notice.kind =
             peer_text_holds(text, FORCED_OUT_TEXT) ? PEER_NOTICE_FORCED_OUT : PEER_NOTICE_REMOVED;
         said = &self->removed_said;
-    } else if (status == 412 && peer_text_holds(text, "cluster ID mismatch")) {
+    } else if (status == 412 && (peer_text_holds(text, "cluster ID mismatch") ||
+                                 peer_text_holds(text, RESTORED_CLUSTER_TEXT))) {
         notice.kind = PEER_NOTICE_CLUSTER_REJECTED;
+        notice.origin = peers->origin;
         peers_notice(peers, &notice);
         notice.kind = PEER_NOTICE_CLUSTER_MISMATCH;
         said = &self->cluster_said;

@@ -304,6 +304,8 @@ void peer_serve_text(struct peers *self, struct http_exchange *exchange, unsigne
                      const char *text);
 /* Follows etcd's text for a removed member. Earlier releases log it as the refusal's detail. */
 #define FORCED_OUT_TEXT " (by --force-new-cluster; keep its data)"
+/* In place of etcd's "cluster ID mismatch", which it must not contain. */
+#define RESTORED_CLUSTER_TEXT "cluster ID differs: this cluster was restored from a snapshot"
 /* That the sender is removed: 403 to a post, 410 to a request for a stream. */
 void peer_serve_removed(struct peers *self, struct http_exchange *exchange);
 void peer_serve_gone(struct peers *self, struct http_exchange *exchange);

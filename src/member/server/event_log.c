@@ -10,6 +10,7 @@
 #include "io/disk.h"
 #include "mvcc/view.h"
 #include "server/member_metrics.h"
+#include "state/default_bump.h"
 #include "state/ids.h"
 #include "storage/disk_need.h"
 
@@ -112,8 +113,10 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
                                   "another --initial-cluster-token or --initial-cluster");
     }
     /* Bitnami's start script deletes the data of a member that logs this field. So, as in etcd, a
-     * member that a stranger has dialed does not log it. */
-    if (notice->kind == PEER_NOTICE_CLUSTER_REJECTED)
+     * member that a stranger has dialed does not log it. Nor does either side of a restore, whose
+     * default bump has changed the ID. */
+    if (notice->kind == PEER_NOTICE_CLUSTER_REJECTED && notice->origin.revision <= DEFAULT_BUMP &&
+        notice->detail && strstr(notice->detail, "cluster ID mismatch"))
         fields[count++] = LOG_STR("error", "cluster ID mismatch");
     char ours[HISTORY_TEXT_BYTES], theirs[HISTORY_TEXT_BYTES];
     if (notice->kind == PEER_NOTICE_HISTORY_MISMATCH) {

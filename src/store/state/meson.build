@@ -1,7 +1,7 @@
 state_inc = declare_dependency(compile_args: '-I' + inc_root / 'state')
 state_deps = [base_dep, wire_dep, bolt_dep, mvcc_dep, auth_dep, crypto_dep]
 state_src = files('alarms.c', 'apply.c', 'auth.c',
-  'auth_disputes.c',
+  'auth_disputes.c', 'default_bump.c',
   'deletion.c', 'entry.c', 'history.c', 'ids.c', 'lease_apply.c',
   'member_urls.c', 'members.c', 'members_json.c', 'members_store.c', 'members_v2.c', 'op_metrics.c', 'origin.c', 'request.c', 'request_name.c', 'snapshot.c', 'snapshot_load.c', 'state.c',
   'snapshot_stream.c', 'txn.c', 'v2_account.c', 'v2_history.c', 'v2_history_json.c', 'v2_legacy.c',

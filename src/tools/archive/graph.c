@@ -2,6 +2,7 @@
 
 #include "archive/times.h"
 #include "base/array.h"
+#include "state/default_bump.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -317,11 +318,18 @@ static const struct archive_node *find_undone(const struct archive_graph *self,
     return NULL;
 }
 
+/* A backup from before the archive began may have any revision below the first bump. */
+static struct revision_span span_of(const struct archive_node *node)
+{
+    return (struct revision_span){node->start_revision < DEFAULT_BUMP ? 0 : node->start_revision,
+                                  node->restorable_revision};
+}
+
 static const struct archive_node *find_higher(const struct archive_graph *self,
                                               const struct archive_node *node)
 {
     for (size_t i = 0; i < self->count; i++)
-        if (self->nodes[i].restorable_revision > node->restorable_revision)
+        if (revision_has_fallen(span_of(&self->nodes[i]), span_of(node)))
             return &self->nodes[i];
     return NULL;
 }

@@ -79,8 +79,8 @@ struct archive_answer {
     /* Each of these may be NULL, whatever the doubt. */
     const struct archive_node *stranger; /* an earlier one that may be another cluster's */
     const struct archive_node *undone;   /* it had replaced the data that `timeline` continues */
-    /* For the present: it reaches a higher revision. An emptied cluster is archived like any other.
-     */
+    /* For the present: it reaches a higher revision, apart from default bumps. An emptied cluster
+     * is archived like any other. */
     const struct archive_node *higher;
 };
 

@@ -43,6 +43,8 @@
 #define BYTES_PER_TAG_BYTE 1024 /* encryption adds less than that */
 /* The metrics of a failed night must not wait for a dead bucket. */
 #define MEASURE_PATIENCE_MS 3000
+/* The encrypted copies of a host that has made none for so long stop no other host. */
+#define RETIRED_S (INT64_C(7) * 86400)
 
 /* An empty object that goes with its copy. */
 struct mark {
@@ -359,16 +361,19 @@ static struct inventory inventory_of(const struct copies *self, uint64_t keep, c
 }
 
 /* As in the folder: the last copy from before a fall of the revision stays. */
-static err protect_if_higher(const struct copies *self, struct copy *copy, int64_t revision)
+static err protect_if_higher(const struct copies *self, struct copy *copy,
+                             const struct nightly_snapshot *saved)
 {
-    if (!copy || copy->is_kept || copy->revision <= revision)
+    if (!copy || copy->is_kept || !nightly_has_fallen(copy->revision, saved))
         return OK;
     const char *mark = arena_printf(self->arena, "%s" KEEP_SUFFIX, object_name(self, copy->name));
     err result = objects_put(self->objects, mark, BYTES_NONE);
     TRY(err_is(result, ERR_EXISTS) ? OK : result);
     copy->is_kept = true;
-    job_say(0, "the revision went back from %" PRId64 " to %" PRId64 "; keeping %s", copy->revision,
-            revision, full_name(self, copy->name));
+    job_say(0, "the revision went back from %" PRId64 " to %" PRId64 "%s; keeping %s",
+            copy->revision, saved->revision,
+            copy->revision > saved->revision ? "" : NIGHTLY_BUT_FOR_BUMP,
+            full_name(self, copy->name));
     return OK;
 }
 
@@ -425,10 +430,11 @@ static struct copy *newest_before(const struct copies *self, const char *new_nam
     return newest;
 }
 
-static err protect(const struct copies *self, const char *new_name, int64_t revision)
+static err protect(const struct copies *self, const char *new_name,
+                   const struct nightly_snapshot *saved)
 {
-    TRY(protect_if_higher(self, newest_before(self, new_name), revision));
-    return protect_if_higher(self, self->last, revision);
+    TRY(protect_if_higher(self, newest_before(self, new_name), saved));
+    return protect_if_higher(self, self->last, saved);
 }
 
 /* A full disk may refuse even a mark, so this comes after making space, which spares young copies.
@@ -485,13 +491,13 @@ static err stop_reading(void *ctx, struct bytes piece)
 }
 
 /* Reads the beginning of the newest copy. One that is frozen or damaged tells nothing. */
-static err probe_encryption(const struct copies *self)
+static err probe_encryption(const struct copies *self, int64_t since_s)
 {
     const struct copy *newest = self->last;
     for (const struct copy *copy = newest; copy; copy = copy->earlier)
         if (copy->made_s > newest->made_s)
             newest = copy;
-    if (!newest)
+    if (!newest || newest->made_s < since_s)
         return OK;
     err result = objects_get(self->objects, object_name(self, newest->name), stop_reading, NULL);
     return objects_lacks_keys(self->objects) || err_is(result, ERR_UNREACHABLE) ? result : OK;
@@ -501,19 +507,30 @@ static err probe_host(void *own_copies, const struct objects_entry *entry)
 {
     const struct copies *own = own_copies;
     struct copies copies = {own->arena, own->objects, entry->name};
-    return entry->is_folder && err_ok(copies_load(&copies)) ? probe_encryption(&copies) : OK;
+    if (!entry->is_folder || strcmp(entry->name, own->host) == 0 || !err_ok(copies_load(&copies)))
+        return OK;
+    return probe_encryption(&copies, own->last ? time(NULL) - RETIRED_S : 0);
 }
 
-/* A lost or mistyped setting must not put plain text beside encrypted copies. A host's first copy
- * goes by those of the other hosts, if it may read them. */
-static err check_encryption(struct copies *self)
+/* A lost or mistyped setting must not put plain text beside encrypted copies: this host's newest,
+ * or that of another host, if it may read them. Before a host's first copy, old ones count too. */
+static bool check_encryption(struct copies *self)
 {
     if (job_setting("BACKUP_KEY_FILE", NULL))
-        return OK;
-    if (self->last)
-        return probe_encryption(self);
-    err result = objects_list(self->objects, "", "", probe_host, self);
-    return objects_lacks_keys(self->objects) || err_is(result, ERR_UNREACHABLE) ? result : OK;
+        return true;
+    err result = probe_encryption(self, 0);
+    if (err_ok(result))
+        result = objects_list(self->objects, "", "", probe_host, self);
+    if (!objects_lacks_keys(self->objects) && !err_is(result, ERR_UNREACHABLE))
+        return true;
+    job_say(0, "%s", objects_failure(self->objects));
+    if (objects_lacks_keys(self->objects))
+        job_say(
+            0,
+            "nothing is copied to %s, because it holds encrypted backups; set BACKUP_KEY_FILE. "
+            "To copy without encryption on purpose, begin that file with the line `unencrypted`",
+            objects_place(self->objects));
+    return false;
 }
 
 static void on_terminate(int number)
@@ -530,9 +547,12 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
     struct copies copies = {arena, objects, self->host};
     const char *name = name_of_now(arena, saved->revision);
     signal(SIGTERM, on_terminate); /* so that S3 is told to drop the parts */
+    if (!err_ok(copies_load(&copies)))
+        return job_say(false, "%s", objects_failure(objects));
+    if (!check_encryption(&copies))
+        return false;
     /* The marks come first: once the new copy exists, no later run would see the restore. */
-    if (!err_ok(copies_load(&copies)) || !err_ok(check_encryption(&copies)) ||
-        !err_ok(protect(&copies, name, saved->revision)))
+    if (!err_ok(protect(&copies, name, saved)))
         return job_say(false, "%s", objects_failure(objects));
     const struct space space = objects_place_is_url(self->copy_to)
                                    ? (struct space){0}
@@ -547,10 +567,10 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
         continuity_note_copy(saved->path, full_name(&copies, name));
     note_history(&copies, name, saved);
     await_listed(copies, name);
-    if (space.folder)
+    if (space.folder && !saved->lacks_leader)
         inventory_remove_marks(&inventory);
     printf("Snapshot copied to %s\n", full_name(&copies, name));
-    return !saved->path || rotate(&copies, name, self->keep);
+    return !saved->path || saved->lacks_leader || rotate(&copies, name, self->keep);
 }
 
 /* ── Checking ── */

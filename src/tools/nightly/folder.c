@@ -5,6 +5,7 @@
  * --check and the doctor look for the day's name. */
 #include "nightly/nightly.h"
 
+#include "base/clock.h"
 #include "coraclepb.pb-c.h"
 #include "etcdserverpb.pb-c.h"
 #include "job/child_process.h"
@@ -13,8 +14,10 @@
 #include "offline/snapshot_file.h"
 #include "offline/snapshot_lineage.h"
 #include "snapshot/snapshot.h"
+#include "state/default_bump.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -24,6 +27,8 @@
 
 #define DAY_S            (24 * 60 * 60)
 #define UNFINISHED_AGE_S DAY_S
+#define ELECTION_WAIT_MS 5000
+#define ELECTION_POLL_US 250000
 #define DAY              "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]"
 
 struct file {
@@ -291,6 +296,9 @@ static enum standing ask_standing(struct ctl *ctl, struct strings endpoint,
     }
     const Etcdserverpb__StatusResponse *status = (const void *)response;
     saved->revision = status->header ? status->header->revision : 0;
+    /* Each revision takes an entry. */
+    saved->log_revision = saved->revision - (int64_t)(status->raftindex & INT64_MAX);
+    saved->lacks_leader = !status->leader;
     saved->size = link_size_of(status);
     saved->lacks_v2 = link_is_etcd_with_v2(ctl, endpoint.items[0], status);
     return status->leader ? STANDING_GOOD : STANDING_LEADERLESS;
@@ -339,7 +347,8 @@ static bool take_connection_settings(struct ctl *ctl)
     return !ctl_check(ctl);
 }
 
-/* Members without a leader come last, because their data may be stale. */
+/* Members without a leader come last, because their data may be stale. An election must not fail
+ * the night, so they get some time. */
 bool nightly_fetch(const struct nightly *self, struct nightly_snapshot *saved,
                    bool (*take)(const struct nightly *self, struct nightly_snapshot *saved))
 {
@@ -361,9 +370,15 @@ bool nightly_fetch(const struct nightly *self, struct nightly_snapshot *saved,
             leaderless[leaderless_count++] = endpoint;
         }
     }
-    for (unsigned i = 0; i < leaderless_count; i++)
-        if (ask_standing(ctl, leaderless[i], saved) != STANDING_SILENT && take(self, saved))
+    const uint64_t until_ms = clock_mono_ms() + ELECTION_WAIT_MS;
+    for (unsigned i = 0; i < leaderless_count; i++) {
+        enum standing standing;
+        while ((standing = ask_standing(ctl, leaderless[i], saved)) == STANDING_LEADERLESS &&
+               clock_mono_ms() < until_ms)
+            (void)usleep(ELECTION_POLL_US);
+        if (standing != STANDING_SILENT && take(self, saved))
             return true;
+    }
     return false;
 }
 
@@ -377,15 +392,24 @@ static void remove_unfinished(const struct nightly *self)
             remove_file(found.items[i].path, "it is unfinished");
 }
 
+/* A restore may have gone back by nearly a whole bump. Smaller bumps are the operator's own. */
+bool nightly_has_fallen(int64_t earlier_revision, const struct nightly_snapshot *saved)
+{
+    return revision_has_fallen(
+        (struct revision_span){earlier_revision - DEFAULT_BUMP / 10 * 9, earlier_revision},
+        (struct revision_span){saved->log_revision, saved->revision});
+}
+
 /* A cluster that has lost its data still gives valid snapshots. If the revision went back, the last
  * snapshot from before is renamed, so that later snapshots neither replace it nor rotate it away.
  */
 static bool protect_if_higher(const struct nightly *self, const struct file *earlier,
-                              int64_t revision)
+                              const struct nightly_snapshot *saved)
 {
     struct arena *arena = &self->ctl->arena;
     int64_t before = 0;
-    if (!earlier || read_revision(self, earlier->path, false, &before) || before <= revision)
+    if (!earlier || read_revision(self, earlier->path, false, &before) ||
+        !nightly_has_fallen(before, saved))
         return true;
     const char *stem =
         arena_printf(arena, "%.*s.revision-%" PRId64, (int)(strlen(earlier->path) - strlen(".db")),
@@ -396,8 +420,8 @@ static bool protect_if_higher(const struct nightly *self, const struct file *ear
         return job_say(false, "cannot rename %s: %s", earlier->path, strerror(errno));
     job_say(0,
             "the revision went back from %" PRId64 " to %" PRId64
-            "; keeping %s.db until you remove it",
-            before, revision, stem);
+            "%s; keeping %s.db until you remove it",
+            before, saved->revision, before > saved->revision ? "" : NIGHTLY_BUT_FOR_BUMP, stem);
     return true;
 }
 
@@ -464,32 +488,53 @@ static bool set_aside(const struct nightly *self, const char *path,
     }
 }
 
+/* This empty file exists while the newest snapshot is that of a member without a leader. */
+static const char *leaderless_mark(const struct nightly *self)
+{
+    return arena_printf(&self->ctl->arena, "%s/.etcd-snapshot-%s.no-leader", self->dir, self->host);
+}
+
+static void mark_leaderless(const struct nightly *self)
+{
+    int file = open(leaderless_mark(self), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (file >= 0)
+        close(file);
+    else
+        job_say(0, "cannot write %s: %s", leaderless_mark(self), strerror(errno));
+}
+
 bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
 {
     remove_unfinished(self);
     if (!nightly_fetch(self, saved, save_unfinished))
         return false;
-    int64_t revision = saved->revision;
     struct files earlier = find_snapshots(self);
     const struct file *newest = newest_until_now(earlier);
     const struct file *last_named = earlier.count ? earlier.items : NULL;
     const char *path = path_of_day(self, time(NULL));
     saved->continuity = judge_continuity(self, path, newest);
-    if (!protect_if_higher(self, newest, revision) ||
-        (last_named != newest && !protect_if_higher(self, last_named, revision)))
+    if (!protect_if_higher(self, newest, saved) ||
+        (last_named != newest && !protect_if_higher(self, last_named, saved)))
         return false;
     if (!set_aside(self, path, &saved->continuity))
         return false;
+    if (saved->lacks_leader)
+        mark_leaderless(self);
     err result = io_rename(&io_fs_real, IO_CWD, self->unfinished, IO_CWD, path);
     if (err_ok(result))
         result = offline_sync_dir(self->dir);
     if (!err_ok(result))
         return job_say(false, "cannot save %s: %s", path, err_text(result));
-    const struct inventory inventory = inventory_of(self, path);
-    inventory_remove_marks(&inventory);
     printf("Snapshot saved at %s\n", path);
     fflush(stdout);
     saved->path = path;
+    if (saved->lacks_leader)
+        return job_say(false,
+                       "that snapshot may be stale, because no member in ETCDCTL_ENDPOINTS has a "
+                       "leader; run etcd doctor, or name all members there");
+    unlink(leaderless_mark(self));
+    const struct inventory inventory = inventory_of(self, path);
+    inventory_remove_marks(&inventory);
     return inventory_rotate(&inventory) && is_complete(self, earlier);
 }
 
@@ -515,6 +560,9 @@ bool nightly_check(const struct nightly *self)
     } else if ((reason = read_revision(self, path, true, &revision))) {
         job_say(0, "%s", reason);
         printf("damaged: %s\n", path);
+    } else if (access(leaderless_mark(self), F_OK) == 0) {
+        printf("stale: %s, revision %" PRId64 ", is from a member that had no leader\n", path,
+               revision);
     } else {
         printf("ok: %s, revision %" PRId64 ", saved %" PRId64 " minutes ago\n", path, revision,
                age_s / 60);

@@ -9,6 +9,8 @@
 /* A file or an object that is dated further ahead comes from a wrong clock. */
 #define NIGHTLY_FUTURE_S 3600
 
+#define NIGHTLY_BUT_FOR_BUMP ", apart from a restore's bump"
+
 /* What the steps find out. It lies in memory that they share with their parent. */
 struct nightly_findings {
     struct restore_points snapshots, copies;
@@ -30,10 +32,15 @@ struct nightly_snapshot {
     const char *path; /* NULL: not saved */
     int64_t revision;
     struct link_size size; /* of the member that sent it */
+    int64_t log_revision;  /* likewise: its log began at this revision or above */
+    bool lacks_leader;     /* likewise */
     uint64_t history_id;   /* likewise; 0: not known */
     bool lacks_v2;
     struct continuity continuity; /* from the snapshot before it */
 };
+
+/* Whether the last backup, of that revision, may hold writes that the cluster has lost since. */
+bool nightly_has_fallen(int64_t earlier_revision, const struct nightly_snapshot *saved);
 
 /* Each of these has said why it returns false. */
 
@@ -42,7 +49,8 @@ struct nightly_snapshot {
 bool nightly_fetch(const struct nightly *self, struct nightly_snapshot *saved,
                    bool (*take)(const struct nightly *self, struct nightly_snapshot *saved));
 /* Saves a snapshot, names it, and removes the oldest. May abandon the step with CHILD_LACKS_SPACE.
- * Sets saved->path once the snapshot has its name, even if the rest fails. */
+ * A snapshot of a member without a leader is saved too, but displaces none, and counts as a
+ * failure. Sets saved->path once the snapshot has its name, even if the rest fails. */
 bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved);
 /* Prints the state of the newest snapshot. */
 bool nightly_check(const struct nightly *self);

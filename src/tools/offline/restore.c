@@ -15,6 +15,7 @@
 #include "offline/files.h"
 #include "offline/set_aside.h"
 #include "offline/snapshot_file.h"
+#include "state/default_bump.h"
 #include "state/ids.h"
 #include "state/snapshot_load.h"
 
@@ -53,12 +54,18 @@ static err refuse(struct restoring *self, err e, const char *what)
 
 /* ── Checks ─────────────────────────────────────────────────────────────────────────────────── */
 
+const char *restore_token(const struct restore_options *options, struct arena *arena)
+{
+    return arena_printf(arena, "%s%s", options->initial_cluster_token,
+                        options->has_default_bump ? "-bumped" : "");
+}
+
 static err check_members(struct restoring *self)
 {
     const struct restore_options *options = self->options;
     self->config.name = options->name;
     self->config.initial_cluster = config_list_text(self->arena, options->initial_cluster);
-    self->config.initial_cluster_token = options->initial_cluster_token;
+    self->config.initial_cluster_token = restore_token(options, self->arena);
     err e = url_list_parse(self->arena, bytes_str(options->advertise_peer_urls),
                            &self->config.advertise_peer_urls, self->ret_reason);
     if (err_ok(e))
@@ -167,6 +174,29 @@ static err check_snapshot(struct restoring *self)
     if (self->options->skip_hash_check)
         return OK;
     return snapshot_file_verify(&self->file, self->arena, self->ret_reason);
+}
+
+/* Clients may have seen every revision of the data that is replaced. */
+static err check_default_bump(struct restoring *self)
+{
+    const struct restore_options *options = self->options;
+    int64_t saved;
+    if (!options->has_default_bump || !self->sets_aside ||
+        snapshot_file_revision(&self->file, &saved).code)
+        return OK;
+    struct restore_replaced replaced = {set_aside_revision(&self->aside)};
+    if (replaced.revision - DEFAULT_BUMP >= saved)
+        replaced.sufficient_bump = default_bump_passing(saved, replaced.revision);
+    if (options->ret_replaced)
+        *options->ret_replaced = replaced;
+    if (!replaced.sufficient_bump)
+        return OK;
+    *self->ret_reason = arena_printf(self->arena,
+                                     "this host's data has reached revision %" PRId64
+                                     ", and the restore would begin at %" PRId64
+                                     ", so revisions would be given out twice; nothing was changed",
+                                     replaced.revision, saved + DEFAULT_BUMP);
+    return ERR_LIMIT;
 }
 
 /* ── Directories ────────────────────────────────────────────────────────────────────────────── */
@@ -358,6 +388,7 @@ static err make_all(struct restoring *self)
         TRY(copy_member(self, self->options->member));
     else if (!self->file.map)
         TRY(blame_running(self, copy_v2_backup(self)));
+    TRY(check_default_bump(self));
     TRY(make_store(self));
     snapshot_file_close(&self->file); /* a member's copy lies in the directory that is renamed */
     err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;

@@ -17,6 +17,12 @@
 
 struct export_options;
 
+/* What a restore with has_default_bump and sets_aside has found. */
+struct restore_replaced {
+    int64_t revision;         /* as set_aside_revision */
+    uint64_t sufficient_bump; /* not 0: the default would not pass it, so the restore has failed */
+};
+
 struct restore_options {
     const char *snapshot;                /* a file, or a folder as in restore_is_v2_backup */
     const struct export_options *member; /* not NULL: out of a member's files, no snapshot */
@@ -31,14 +37,18 @@ struct restore_options {
     bool
         sets_aside; /* a stopped member in the directories is kept (set_aside.h), and no obstacle */
     bool skip_hash_check;
-    bool mark_compacted;
-    uint64_t bump_revision;
-    bool for_etcd;                 /* etcd's own layout: snap/db instead of our store */
-    struct cluster_version target; /* with for_etcd: as in export_options */
-    bool placeholder;              /* as the member's --snap-db-placeholder */
-    struct origin *ret_origin;     /* gets what the member begins with; may be NULL */
+    uint64_t bump_revision;                /* the earlier revisions are marked as compacted */
+    bool has_default_bump;                 /* nobody has chosen that number; see restore_token */
+    struct restore_replaced *ret_replaced; /* may be NULL */
+    bool for_etcd;                         /* etcd's own layout: snap/db instead of our store */
+    struct cluster_version target;         /* with for_etcd: as in export_options */
+    bool placeholder;                      /* as the member's --snap-db-placeholder */
+    struct origin *ret_origin;             /* gets what the member begins with; may be NULL */
 };
 
+/* The token from which the IDs follow. The default bump adds a suffix. etcd's tool does not bump by
+ * default, and a member that it has restored would otherwise join with other revisions. */
+const char *restore_token(const struct restore_options *options, struct arena *arena);
 /* Whether this is a folder as `ETCDCTL_API=2 etcdctl backup` makes it, ours or etcd's. */
 bool restore_is_v2_backup(const char *path, struct arena *arena);
 /* Whether the data directory holds a member, or a restore that has not finished. */

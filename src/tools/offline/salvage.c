@@ -219,7 +219,7 @@ static err replay_log(struct salvage *self)
 static err salvage(struct salvage *self)
 {
     const char *file = self->options->file;
-    if (access(file, F_OK) == 0) /* it may be a backup with newer data */
+    if (file && access(file, F_OK) == 0) /* it may be a backup with newer data */
         return refuse(self, ERR_EXISTS, "cannot write", file);
     TRY(find_store(self));
     TRY(look_at_log(self));
@@ -230,6 +230,8 @@ static err salvage(struct salvage *self)
     (void)state_publish(self->store.state);
     state_retire(self->store.state);
     self->result.revision = mvcc_store_revision(self->store.mvcc);
+    if (!file)
+        return OK;
     const struct store_dump dump = {self->store.state, self->result.index, self->result.term,
                                     .is_backup = true};
     err e = store_dump_write(&dump, IO_CWD, file, self->arena);

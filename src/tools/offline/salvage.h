@@ -12,7 +12,7 @@
 struct salvage_options {
     const char *data_dir; /* or a member's folder that was moved away, or a store's own folder */
     const char *wal_dir;  /* "": beside the store */
-    const char *file;
+    const char *file;     /* NULL: only the result is wanted */
     /* Also applies the log's later entries, in memory. As with --force-new-cluster, that includes
      * those not known to be committed, because another member may have acknowledged them. */
     bool replays_log;

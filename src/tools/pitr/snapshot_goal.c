@@ -231,8 +231,11 @@ static int choose_newest(struct snapshot_goal *self, struct open_archive *source
     if (self->answer.higher)
         return ctl_fail(CTL_ERROR,
                         "timeline %" PRIu32 " is the newest, but timeline %" PRIu32
-                        " reaches a higher revision: choose one with --timeline",
-                        timeline->number, self->answer.higher->owner.timeline);
+                        " reaches a higher revision%s: choose one with --timeline",
+                        timeline->number, self->answer.higher->owner.timeline,
+                        self->answer.higher->restorable_revision > span->last
+                            ? ""
+                            : ", apart from a restore's bump");
     self->revision = span->last;
     warn_of_end(source, span);
     return CTL_OK;

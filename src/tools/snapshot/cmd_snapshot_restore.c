@@ -19,10 +19,7 @@ const struct flag snapshot_restore_flags[] = {
     BOOL_FLAG(O, skip_hash_check, "skip-hash-check",
               "do not check the SHA-256; needed for a db file copied from a data directory"),
     INT_FLAG(O, initial_memory_map_size, "initial-memory-map-size", "10737418240", "has no effect"),
-    INT_FLAG(O, bump_revision, "bump-revision", "0",
-             "add this number to the revision, so that clients never see it go back"),
-    BOOL_FLAG(O, mark_compacted, "mark-compacted",
-              "mark the snapshot's revisions as compacted, so that watchers start afresh"),
+    RESTORING_BUMP_FLAGS(O),
     BOOL_FLAG(O, for_etcd, "for-etcd", "create a data directory for etcd instead of Coracle"),
     STRING_FLAG(O, target, "target-version", "",
                 "version X.Y of the etcd that will start; implies --for-etcd"),
@@ -52,6 +49,7 @@ int command_run_snapshot_restore(struct ctl *ctl, const void *opaque, struct str
         .for_etcd = options->for_etcd || target.major,
         .target = target,
     };
-    int code = restoring_set_bump(options->bump_revision, options->mark_compacted, &restore);
+    int code = restoring_set_bump(&ctl->own_flags, options->bump_revision, options->mark_compacted,
+                                  &restore);
     return code ?: restoring_run(&restore, true, &ctl->arena);
 }

@@ -297,6 +297,7 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
         flag_set_init(&sets[i], sets[i].flags, options, &ctl->arena);
     err e = flags_parse(sets, set_count, args, &ctl->arena, &rest, &ctl->dash, &help, &why);
     ctl->flags = sets[0];
+    ctl->own_flags = sets[set_count - 1];
     if (unknown)
         return unknown_command(self, unknown, err_ok(e));
     if (!err_ok(e))

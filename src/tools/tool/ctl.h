@@ -43,7 +43,8 @@ struct ctl_options {
 
 struct ctl {
     struct ctl_options options;
-    struct flag_set flags; /* over options */
+    struct flag_set flags;     /* over options */
+    struct flag_set own_flags; /* of the command that runs */
     enum ctl_format format;
     struct arena arena;
     struct io_loop *loop;

@@ -279,9 +279,7 @@ def large_revisions():
     check_restore(TOOLS, archive, full.header.revision, keys_of(full), "--rev", full.header.revision)
     said = check_restore(TOOLS, archive, emptied, [], "--rev", emptied)
 
-    bump = re.search(r"--bump-revision \d+ --mark-compacted", said)[0].split()
-    with Restored(TOOLS, archive.output, more=bump) as cluster, Client(cluster.members[0]) as client:
-        assert client.get(b"k").header.revision == emptied + 1 + 10**9
+    assert "--bump-revision" not in said, "the default is enough"
     os.remove(part := archive.files("parts")[0])
     assert part in archive.run("verify", status=1).stderr
 

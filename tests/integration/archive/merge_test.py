@@ -49,6 +49,9 @@ def three_archivers():
     assert sum(time_of(name) < past.times[1] + 23 * HOUR_MS for name in past.names()) < 30
     assert {name for name in originals if time_of(name) > hours_ago(22)} < past.names()
     past.check(10)
+    *_, last = past.archive.rows()
+    assert last["to"] >= rows[-1]["to"], "an archiver that stops notes when it saw the cluster"
+    rows[-1]["to"] = last["to"]
     assert past.archive.rows() == rows and past.archive.run("history", "07").stdout == history
     past.archive.run("verify")
 
@@ -221,7 +224,7 @@ def a_restore_lists_its_day():
         for flags in ["--rev", revision], ["--time", "@%d" % (past.times[revision] // 1000)]:
             past.mock.requests.clear()
             assert "revision %d:" % revision in (said := past.archive.snapshot(*flags)) and "Warning" not in said, said
-            assert revision + int(said.partition("--bump-revision")[2].split()[0]) >= past.revision + 10**9, said
+            assert "--bump-revision" not in said, "the default is enough"
             assert days_listed() < 1.5, (flags, days_listed())
     past.check(10, starts_member=False)
 

@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -119,7 +120,7 @@ def clients_return_before_the_archiver():
     with open_site() as site:
         aside = site.restore()
         site.write(2)
-        site.follower.stop()
+        site.follower.kill()
         site.put_back(aside)
         with Client(site.member) as client:
             revision = client.put(b"brief").header.revision
@@ -227,6 +228,33 @@ def the_next_archiver_has_missed_a_timeline():
         site.restore()
         link.refusals, site.follower = {}, absent
         check_loss(site, 2)
+
+
+def the_archiver_restarts_across_a_restore():
+    """A quiet moment that it has watched needs no choice. One after its end does."""
+    with open_site() as site:
+        revision, quiet, since = site.revision, moment_between(), time.monotonic()
+        wait_for(lambda: time.monotonic() - since > 1 + site.follower.metric("age_seconds"), "it has looked again")
+        site.follower.stop()
+        unseen = moment_between()
+        site.restore()
+        site.follower = site.follow()
+        site.write(2)
+        assert "Timeline 1, revision %d:" % revision in site.archive.snapshot("--time", quiet)
+        assert "may both cover" in site.archive.refusal("--time", unseen)
+
+
+def the_default_bump_hides_no_fall():
+    with open_site() as site:
+        site.write(1)
+        site.restores = 10**6 - 1  # which gives that bump
+        site.restore()
+        site.write(2)
+        assert "timeline 1 reaches a higher revision" in site.archive.refusal()
+        said = site.archive.snapshot("--timeline=1")
+        assert "--bump-revision 3000000000 " in said, said
+        site.write(2)
+        assert "Timeline 2" in site.archive.snapshot()
 
 
 def undo_with_a_salvage():
@@ -443,5 +471,6 @@ if __name__ == "__main__":
                      an_expired_moment_gets_no_replaced_data, no_archiver_sees_the_undo,
                      only_the_slower_archiver_sees_the_restore, a_clock_is_ahead,
                      the_past_outlives_a_restore, etcd_turns_into_coracle, restores_follow_a_time_as_etcd,
-                     a_restore_within_a_probe, a_quiet_stranger_is_no_restore],
+                     a_restore_within_a_probe, a_quiet_stranger_is_no_restore, the_default_bump_hides_no_fall,
+                     the_archiver_restarts_across_a_restore],
                     only=CASES))

@@ -166,7 +166,7 @@ class Article:
         return name
 
     def restore(self, backup):
-        hashes = self.hash_kv()
+        saved = self.contents()
         self.first.sh("etcdctl put /message overwritten")
         folder = "/backups/etcd-20231010"
         self.first.sh("mkdir -p %s && cp %s %s/" % (folder, backup, folder))
@@ -182,7 +182,8 @@ class Article:
         self.start_together()
         self.wait_healthy("healthy after the restore")
         assert self.say(self.third, "etcdctl get /message --print-value-only") == "Hello\n"
-        assert self.hash_kv() == hashes, "what was restored is what was saved"
+        self.hash_kv()
+        assert self.contents() == saved, "what was restored is what was saved"
         owner = self.first.sh("stat -c %U {0} {0}/member".format(DATA))
         assert owner == "etcd\netcd\n", owner
 
@@ -198,6 +199,10 @@ class Article:
                  == (0, "overwritten\n", ""), "the copy serves what was there")
         assert host.sh("etcdctl --endpoints %s get /dir/key" % urls, ETCDCTL_API="2") == "value\n"
         host.sh("systemctl stop example")
+
+    def contents(self):
+        """All keys, with their revisions."""
+        return json.loads(self.first.sh("etcdctl get '' --from-key -w json"))["kvs"]
 
     def hash_kv(self):
         """Equal on all members."""

@@ -140,6 +140,34 @@ def a_member_of_another_cluster_says_so():
         assert known.log_lines(CONNECTED) and not DELETES_DATA.search(known.log_text())
 
 
+def a_survivor_of_a_restore_keeps_its_data():
+    """The script's disaster recovery restores two Pods, with the old token and no bump of its own."""
+    with Cluster(ETCD, 3, flags=FAST) as cluster:
+        *restored, survivor = cluster.members
+        put(survivor, b"a")
+        etcdctl(ETCDCTL, survivor, "snapshot", "save", cluster.dir + "/saved.db")
+        for member in cluster.members:
+            member.stop()
+        for member in restored:
+            shutil.rmtree(member.dir)
+            run(ETCDCTL, "snapshot", "restore", cluster.dir + "/saved.db", "--name", member.name, "--data-dir", member.dir,
+                "--initial-cluster", cluster.initial_cluster(), "--initial-cluster-token", cluster.token,
+                "--initial-advertise-peer-urls", member.peer_url)
+            member.start()
+        wait_leader(restored)
+        ours = ETCD, foreign.program(foreign.PREVIOUS) + "/etcd"
+        for program in *ours, foreign.etcd("3.7"):
+            if program not in ours:
+                run(ETCDUTL, "export", "--data-dir", survivor.dir)
+            survivor.binary, since = program, survivor.log_size()
+            survivor.start().wait_for_log("this cluster was restored" if program in ours else "starting a new election",
+                                          since=since, count=1 if program in ours else 3)
+            restored[0].wait_for_log("ignored by remote peer due to cluster ID mismatch")
+            survivor.kill()
+        for member in cluster.members:
+            assert not DELETES_DATA.search(member.log_text()), member.name
+
+
 def a_replaced_member_says_so():
     """Its successor is added under the same URL. The member then comes back with its old data, and cannot dial."""
     with Cluster(ETCD, 3, flags=FAST + ["--strict-reconfig-check=false"]) as cluster:
@@ -195,6 +223,6 @@ def directory_and_page_tell_the_identity():
 if __name__ == "__main__":
     run_cases([no_tool_takes_the_placeholder_for_data, a_restore_leaves_the_placeholder,
                the_name_is_never_missing_in_a_takeover, a_member_of_another_cluster_says_so, a_replaced_member_says_so,
-               directory_and_page_tell_the_identity],
+               a_survivor_of_a_restore_keeps_its_data, directory_and_page_tell_the_identity],
               only=sys.argv[3:], at_once=3)
     leave()

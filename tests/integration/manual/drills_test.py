@@ -26,27 +26,33 @@ def lost_majority(reader):
     reader.hosts["etcd1"].sh("systemctl restart etcd")  # must not remove the others again
 
 
-def restore(reader, file, token):
-    (commands, output), start = blocks("backup.md", "Restore a cluster from a snapshot")
+def restore(reader, file, is_refused=False):
+    """If the block refuses its bump, the operator runs the command that it has printed."""
+    block, start = blocks("backup.md", "Restore a cluster from a snapshot")
     for host in reader.members:
         host.sh("mkdir -p /backups")
         shutil.copy(file, host.outside("/backups/etcd.db"))
-    reader.run((commands.replace("token restored", "token " + token), output))
+    if is_refused:
+        said = [enter(host, "! { %s } 2>&1" % block[0]) for host in reader.members]
+        for host, text in zip(reader.members, said):
+            enter(host, re.search("^  (etcdctl restore .*)", text, re.MULTILINE)[1])
+    else:
+        reader.run(block)
     reader.run(start)
 
 
 def wrong_backup(reader):
     """Twice in a row."""
-    for token in "first", "second":
-        restore(reader, reader.admin.outside("/root/early.db"), token)
+    for is_refused in False, True:
+        restore(reader, reader.admin.outside("/root/early.db"), is_refused)
         enter(reader.admin, "etcdctl get /app/ --prefix --print-value-only", "blue\n", repeat=True)
     show, salvage = blocks("disaster-recovery.md", "Restored the wrong backup")
-    folders = [re.search(r"/var/lib/etcd-old-\d+", said)[0] for said in reader.run(show)]
+    folders = [re.search(r"/var/lib/etcd/member.replaced/\S+", said)[0] for said in reader.run(show)]
     for host, folder in zip(reader.members, folders):
         enter(host, "OLD=" + folder)
     ends = [[int(number) for number in re.findall(r"(?:term|entry) (\d+)", said)] for said in reader.run(salvage)]
     newest = ends.index(max(ends))
-    restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"), "undone")
+    restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"), is_refused=True)
 
 
 def volume_snapshots(reader):

@@ -134,6 +134,21 @@ def check_encryption(nightly, member):
         assert nightly.mock.objects == copies, "no plain text beside encrypted copies"
 
 
+def check_other_host_gets_a_key(nightly):
+    """This host has made readable copies before. A host that has stopped long ago does not count."""
+    encrypted, = nightly.mock.objects.values()
+    nightly.mock.objects = {}
+    nightly.run(BACKUP_KEY_FILE="")
+    nightly.mock.objects[THEIRS[2]] = encrypted
+    nightly.run(BACKUP_KEY_FILE="")
+    nightly.mock.objects[time.strftime("nightly/third.host/etcd-snapshot-%Y%m%dT%H%M%SZ-revision-1.db", time.gmtime())] = encrypted
+    before = dict(nightly.mock.objects)
+    said = nightly.run(status=1, BACKUP_KEY_FILE="")
+    assert "Snapshot saved at" in said and "the line `unencrypted`" in said and nightly.mock.objects == before, said
+    (nightly.work / "keys").write_text("unencrypted\n" + 32 * "ab")
+    assert "Snapshot copied to" in nightly.run()
+
+
 def main():
     with Cluster(ETCD) as cluster:
         ctl(cluster.members[0], "put", "key", "precious")
@@ -144,6 +159,7 @@ def main():
         check_emptied_cluster(nightly, name)
         check_second_backup_of_a_day(nightly, cluster.members[0])
         check_encryption(nightly, cluster.members[0])
+        check_other_host_gets_a_key(nightly)
         assert "BACKUP_ARCHIVE" in nightly.run("follow", status=2)
 
 

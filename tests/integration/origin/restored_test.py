@@ -29,10 +29,10 @@ UNKNOWN = "data that is not recorded"
 
 
 def replace(member, snapshot, tools=OURS):
-    """With the token of the settings. Returns what it has said."""
+    """With the token of the settings, which only a restore without a bump keeps. Returns what it has said."""
     return run(tools.ctl, "restore", "--config=/dev/null", "--set-aside", "--backup-dir", snapshot, "--name", member.name,
                "--data-dir", member.dir, "--initial-cluster", member.cluster.initial_cluster(),
-               "--initial-advertise-peer-urls", member.peer_url,
+               "--initial-advertise-peer-urls", member.peer_url, *["--bump-revision=0"] * (tools is OURS),
                environment={"ETCD_INITIAL_CLUSTER_TOKEN": member.cluster.token}).stderr
 
 

@@ -174,6 +174,7 @@ class Deployment(Cluster):
     def put(self, host, key, value, lease=0):
         revision = int(host.call("kv/put", key=b64(key), value=b64(value), lease=lease)["header"]["revision"])
         self.acknowledged.keys[key], self.highest_revision = (value, lease), max(self.highest_revision, revision)
+        return revision
 
     def write_through(self, host):
         number, lease = next(self.numbers), int(self.until(lambda: host.call("lease/grant", TTL=LEASE_S))["ID"])

@@ -21,8 +21,9 @@ from harness.archives import DAY_NS
 from harness.verdict import fail, leave
 
 from audit import AlternationError, Ledger
+from bystander import Bystander
 from deployment import Deployment
-from steps import STEPS, Scene
+from steps import REUSE_REVISIONS, STEPS, Scene
 
 CHANCES = {"far": 0.5, "interrupted": 0.3, "day": 0.2, "restarts": 0.15}
 PAIRS_IN_A_PLAY, STEPS_OF_A_SEED = 5, 10
@@ -73,11 +74,14 @@ def play_step(site, ledger, word):
     ledger.keep_moment()
     replaced = len(ledger.replaced)
     moment = ledger.moments[-3:][0 if "far" in options else -2]
+    bystander = Bystander(site)
     site.start_writer()
     STEPS[name](Scene(site, ledger, rng, host, moment, "far" in options, "interrupted" in options))
     for member in site.members:
         member.wait_ready()
     site.stop_writer()
+    if name not in REUSE_REVISIONS:
+        bystander.check()
     ledger.check(went_back=len(ledger.replaced) > replaced)
 
 

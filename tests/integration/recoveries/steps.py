@@ -6,6 +6,7 @@ import re
 import shlex
 import shutil
 import signal
+import subprocess
 
 from harness import foreign
 from harness.archives import moment_between
@@ -13,13 +14,18 @@ from harness.client import b64
 from harness.cluster import free_ports
 from harness.faults import KILLS_BEFORE
 from harness.origins import OTHER_HISTORY
-from harness.programs import Live, run
+from harness.programs import Live, clean_environment, run
 from harness.waiting import wait_for
 
 from audit import Ledger, Moment, copy_tree
 from deployment import Deployment, Host
 
 STEPS = {}
+# Only these may give a revision out twice, so that a Bystander is misled.
+REUSE_REVISIONS = {"unbumped", "revert_all", "put_back"}
+# Their fixed bump is too little after an earlier one.
+REUSE_REVISIONS |= {"takeover", "go_back"}
+DEFAULT_BUMP = 10**9
 BUMP = ["--bump-revision=1000000000", "--mark-compacted"]
 
 
@@ -51,14 +57,16 @@ def start(scene, host):
 
 # ── Restores ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-def restore_host(scene, host, program, *words):
+def restore_host(scene, host, program, *words, **more):
     site = scene.site
     words = [*words, "--data-dir", host.dir, "--name", host.name, "--initial-cluster", site.initial_cluster(),
              "--initial-advertise-peer-urls", host.peer_url]
     if scene.is_interrupted and host is scene.host:
         site.faults.strike("renameat", KILLS_BEFORE, spare=scene.rng.randrange(3))
-        run(site.program(program), *words, environment=site.faults.environment, status=-signal.SIGKILL)
-    return site.run(program, *words)
+        done = subprocess.run([site.program(program), *words], env=clean_environment(**site.faults.environment),
+                              capture_output=True, text=True)
+        assert done.returncode == -signal.SIGKILL or "given out twice" in done.stderr, done
+    return site.run(program, *words, **more)
 
 
 def set_all_aside(scene):
@@ -69,7 +77,7 @@ def set_all_aside(scene):
 
 
 def restore_all(scene, file, contents, *flags):
-    """With a new token, which the settings do not get."""
+    """Into empty directories, with a new token, which the settings do not get."""
     scene.ledger.go_back(contents)
     for host in scene.site.members:
         restore_host(scene, host, "etcdutl", "snapshot", "restore", file, *flags,
@@ -77,16 +85,23 @@ def restore_all(scene, file, contents, *flags):
     scene.site.start_all()
 
 
+def bump_beyond_all(scene):
+    """The default is too little for empty directories once the revision has jumped."""
+    if scene.site.highest_revision < DEFAULT_BUMP:
+        return []
+    return ["--bump-revision=%d" % (scene.site.highest_revision + DEFAULT_BUMP)]
+
+
 @step
 def restore(scene):
     set_all_aside(scene)
-    restore_all(scene, scene.moment.nightly, scene.moment.contents)
+    restore_all(scene, scene.moment.nightly, scene.moment.contents, *bump_beyond_all(scene))
 
 
 @step
-def bump(scene):
+def unbumped(scene):
     set_all_aside(scene)
-    restore_all(scene, scene.moment.nightly, scene.moment.contents, *BUMP)
+    restore_all(scene, scene.moment.nightly, scene.moment.contents, "--bump-revision=0")
 
 
 @step
@@ -94,16 +109,21 @@ def pitr(scene):
     archive = scene.site.archive
     set_all_aside(scene)
     done = scene.ledger.snapshot_of_archive("--time=" + scene.moment.time)
-    advice = re.search(r"--bump-revision \d+ --mark-compacted", done.stdout + done.stderr)[0]
-    restore_all(scene, archive.output, scene.moment.contents, *advice.split())
-    assert int(scene.host.header()["revision"]) > scene.site.highest_revision, advice + " is too small"
+    advice = re.findall(r"--bump-revision \d+ --mark-compacted", done.stdout + done.stderr)
+    restore_all(scene, archive.output, scene.moment.contents, *"".join(advice).split())
 
 
 def restore_by_shortcut(scene, file, contents):
+    """The manual's command. If a host refuses its bump, all get the flags that it has printed."""
+    def restore_each(*flags):
+        return [restore_host(scene, host, "etcdctl", "restore", "--config=/dev/null", "--set-aside", "--backup-dir", file,
+                             *flags, status=None) for host in site.members]
     site = scene.site
     site.halt(scene.is_interrupted)
-    said = [restore_host(scene, host, "etcdctl", "restore", "--config=/dev/null", "--set-aside", "--backup-dir", file,
-                         "--initial-cluster-token", site.token) for host in site.members]
+    said = restore_each("--initial-cluster-token", site.token)
+    if refusals := [text for text in said if "given out twice" in text]:
+        again = restore_each(*re.search(r"--initial-cluster-token \S+ --bump-revision \d+", refusals[0])[0].split())
+        said = [second if first in refusals else first for first, second in zip(said, again)]
     scene.ledger.salvage_newest([shlex.split(re.search("etcdutl snapshot salvage (.*)", text)[1]) for text in said])
     scene.ledger.go_back(contents)
     site.start_all()
@@ -140,7 +160,7 @@ def salvage(scene):
     site.run("etcdutl", "snapshot", "salvage", file, "--data-dir", scene.host.dir)
     for host in site.members:
         host.set_aside()
-    restore_all(scene, file, site.acknowledged, *BUMP)
+    restore_all(scene, file, site.acknowledged, *bump_beyond_all(scene))
 
 
 @step

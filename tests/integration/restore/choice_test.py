@@ -35,7 +35,7 @@ class Operator:
         self.settings.write_text("".join('%s="%s"\n' % pair for pair in settings.items()))
 
     def command(self, backup, *flags):
-        return [self.hosts.etcdctl, "restore", "--config", self.settings, "--backup-dir", backup, *flags]
+        return [self.hosts.etcdctl, "restore", "--config", self.settings, "--backup-dir", backup, "--bump-revision=0", *flags]
 
     def restore(self, backup, *flags, status=0):
         self.hosts.stop_all()
@@ -122,6 +122,11 @@ def check_other_histories(operator, first, second, third):
     operator.restore(second)
     hosts.start()
     operator.refuses("restored between them", {"before": first, "after": operator.save("later", writes=0)})
+    operator.hosts.stop_all()
+    operator.member.wipe()
+    run(hosts.etcdctl, "restore", "--config", operator.settings, "--backup-dir", first)
+    hosts.start()
+    operator.refuses("does not continue", {"given-up": third, "bumped": operator.save("bumped", compact=True)})
     operator.refuses("later day", {"etcd-2024-01-03.db": third, "etcd-snapshot-20240114.db": first})
 
     operator.member.wipe()

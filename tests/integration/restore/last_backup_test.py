@@ -11,10 +11,12 @@ from pathlib import Path
 
 from common import Hosts
 from harness import foreign, s3
+from harness.client import post
 from harness.clock import DAY_S
 from harness.cluster import debian_etcdctl
 from harness.programs import preloading, run
 from harness.verdict import leave, run_cases, skip_part
+from harness.waiting import wait_for
 
 ETCD, BACKUP, CLOCK_SHIFT = map(os.path.abspath, sys.argv[1:4])
 KEEP, HOUR_S = 3, 3600
@@ -32,9 +34,9 @@ class Site:
                          "ETCDCTL_ENDPOINTS": self.member.client, "ETCDCTL_COMMAND_TIMEOUT": "60s",
                          "ETCDCTL_DIAL_TIMEOUT": "60s"}
 
-    def run(self, *words, program=BACKUP, **more):
+    def run(self, *words, program=BACKUP, status=0, **more):
         settings = self.settings | more | {"CLOCK_SHIFT_S": self.now - int(time.time())}
-        return run(program, *words, "--config=/dev/null",
+        return run(program, *words, "--config=/dev/null", status=status,
                    environment={name: str(value) for name, value in settings.items()}).stdout
 
     def back_up(self, writes=1, **more):
@@ -49,12 +51,12 @@ class Site:
         self.now += DAY_S - self.now % DAY_S
         return self.back_up(**more)
 
-    def restore(self, backup, bump=0):
+    def restore(self, backup, bump=None):
         (self.work / "chosen.db").write_bytes(backup[0])
         self.hosts.stop_all()
         self.member.wipe()
         run(self.hosts.etcdutl, "snapshot", "restore", self.work / "chosen.db", *self.hosts.identity(self.member),
-            *["--mark-compacted", "--bump-revision=%d" % bump] * bool(bump))
+            *([] if bump is None else ["--bump-revision=%d" % bump]))
         self.hosts.start()
 
     def listed(self):
@@ -179,19 +181,46 @@ def a_damaged_snapshot_proves_nothing():
 
 
 def a_lower_revision_keeps_for_good():
+    """Also beneath the default bump, and beneath those of two restores."""
+    for bump in 0, None, 3 * 10**9:
+        with open_site() as site:
+            oldest = site.night()
+            site.hosts.write(5)
+            good = site.night()
+            site.restore(oldest, bump)
+            site.back_up()
+            site.holds_only(good, *[site.night() for _ in range(KEEP)])
+
+
+def a_restore_that_loses_nothing_keeps_nothing():
     with open_site() as site:
-        oldest = site.night()
-        site.hosts.write(5)
-        good = site.night()
-        site.restore(oldest)
+        site.restore(site.night())
+        site.night()
+        site.holds_only(*[site.night() for _ in range(KEEP)])
+
+
+def a_member_without_a_leader_displaces_nothing():
+    with Hosts(ETCD, 2) as hosts:
+        site = Site(hosts)
+        good = [site.night() for _ in range(KEEP)]
+        hosts.members[1].stop()
+        wait_for(lambda: "leader" not in post(site.member, "maintenance/status"), "the member has no leader")
+        site.now += DAY_S
+        saved = re.search("Snapshot saved at (.*)", site.run(status=1))[1]
+        os.utime(saved, (site.now, site.now))
+        assert site.run("--check", status=1).startswith("stale: " + saved)
+        assert "coracle_backup_last_run_failed 1" in (site.work / "metrics").read_text()
+        assert len(list(site.folder.glob("*.db"))) == len(site.listed()) == len(good) + 1
+        hosts.members[1].start().wait_healthy()
         site.back_up()
-        site.holds_only(good, *[site.night() for _ in range(KEEP)])
+        assert site.run("--check").startswith("ok: ")
 
 
 def main():
     run_cases([two_wrong_restores_in_a_day, only_the_history_id_tells, etcd_without_a_bump,
                backups_of_0_6_0, the_closing_backup_is_not_copied, local_midnight_lies_between,
-               a_damaged_snapshot_proves_nothing, a_lower_revision_keeps_for_good, the_host_keeps_no_snapshot],
+               a_damaged_snapshot_proves_nothing, a_lower_revision_keeps_for_good, the_host_keeps_no_snapshot,
+               a_restore_that_loses_nothing_keeps_nothing, a_member_without_a_leader_displaces_nothing],
               only=sys.argv[4:])
 
 

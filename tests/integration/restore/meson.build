@@ -2,6 +2,7 @@
 process_tests += [
   ['restore-kept', 'quick', [files('kept_test.py'), etcd_exe]],
   ['restore-choice', 'ordinary', [files('choice_test.py'), etcd_exe, disk_fault]],
+  ['restore-default', 'ordinary', [files('default_test.py'), etcd_exe], {'fronts': 0}],
   ['restore-last-backup', 'ordinary', [files('last_backup_test.py'), etcd_exe, backup_exe, clock_shift], {'fronts': 0}],
   ['restore-service', 'ordinary', [files('service_test.py'), etcd_exe], {'fronts': 0}],
   ['restore-salvage', 'ordinary', [files('salvage_test.py'), etcd_exe], {'fronts': 0}],

@@ -19,7 +19,7 @@ from harness.verdict import leave
 
 
 def restore_command(hosts, snapshot):
-    return [hosts.etcdctl, "restore", "--config=/dev/null", "--set-aside", "--backup-dir", str(snapshot),
+    return [hosts.etcdctl, "restore", "--config=/dev/null", "--set-aside", "--backup-dir", str(snapshot), "--bump-revision=0",
             *hosts.identity(hosts.members[0])]
 
 

@@ -256,9 +256,9 @@ def check_errors(ours, directory):
     refused("Error: couldn't find local name \"x\" in the initial cluster configuration", 1,
             saved, "--data-dir", target, "--name", "x")
     refused("Error: --mark-compacted required if --revision-bump > 0", 128,
-            saved, "--data-dir", target, "--bump-revision", "1")
+            saved, "--data-dir", target, "--bump-revision", "1", "--mark-compacted=false")
     refused("Error: --mark-compacted required if --revision-bump > 0", 128,
-            saved, "--data-dir", target, "--mark-compacted")
+            saved, "--data-dir", target, "--bump-revision", "0", "--mark-compacted")
     refused("Error: snapshot restore requires exactly one argument", 128)
     refused("no such file or directory", 1, saved + "x", "--data-dir", target)
     os.mkdir(target)

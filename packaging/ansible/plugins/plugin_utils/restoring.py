@@ -21,7 +21,8 @@ from .cluster import Cluster, parse_members
 from .inventory import Member, refuse
 from .record import Restore
 
-REVISION_MARGIN = 10**9
+# Above a billion, or the backups would take each restore for one with the default bump that has lost writes.
+REVISION_MARGIN = 1_050_000_000
 ARCHIVE_FLAGS = {"time": "--time", "revision": "--rev", "timeline": "--timeline"}
 FROM_ARCHIVE = "from-archive.db"
 FROM_SURVIVOR = "restore -e coracle_survivor=newest"

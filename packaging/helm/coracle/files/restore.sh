@@ -28,5 +28,5 @@ restore_into_staging() {
     etcdutl snapshot restore "$snapshot" --data-dir staging/data --name "$ETCD_NAME" \
         --initial-cluster "$ETCD_NAME=$ETCD_INITIAL_ADVERTISE_PEER_URLS" \
         --initial-cluster-token "$(cat /proc/sys/kernel/random/uuid)" \
-        --initial-advertise-peer-urls "$ETCD_INITIAL_ADVERTISE_PEER_URLS" ${RESTORE_BUMP:+--mark-compacted "--bump-revision=$RESTORE_BUMP"}
+        --initial-advertise-peer-urls "$ETCD_INITIAL_ADVERTISE_PEER_URLS" "--bump-revision=${RESTORE_BUMP:-0}" ${RESTORE_BUMP:+--mark-compacted}
 }

@@ -1,4 +1,4 @@
-foreach name : ['history', 'ids', 'members', 'members_v2']
+foreach name : ['default_bump', 'history', 'ids', 'members', 'members_v2']
   exe = executable('state_' + name + '_test', name + '_test.c',
     dependencies: [state_dep, doubles_dep, cmocka_dep])
   test('state ' + name, exe, suite: 'unit')

@@ -1,0 +1,183 @@
+"""A restore with default flags gives out no revision twice, and mixes with no host that was restored otherwise.
+
+    default_test.py ETCD [CASE...]
+"""
+import os
+import re
+import shlex
+import shutil
+import sys
+
+from common import files_in
+from harness import membership
+from harness.client import post, wait_leader, wait_same
+from harness.origins import Stopped, etcd_tools, shown, wait_one_history, write
+from harness.programs import etcdctl, run
+from harness.snapshots import Tools
+from harness.verdict import leave, run_cases
+
+ETCD = os.path.abspath(sys.argv[1])
+OURS = Tools(ETCD, ETCD + "ctl", ETCD + "utl")
+BILLION = 10**9
+COMMANDS = {"etcdutl": [OURS.utl, "snapshot", "restore"], "etcdctl": [OURS.ctl, "snapshot", "restore"],
+            "service": [OURS.ctl, "restore", "--config=/dev/null", "--backup-dir"]}
+
+
+def identity(member):
+    return ["--name", member.name, "--data-dir", member.dir, "--initial-advertise-peer-urls", member.peer_url,
+            "--initial-cluster", member.cluster.initial_cluster(), "--initial-cluster-token", member.cluster.token]
+
+
+def restore(command, snapshot, member, *flags):
+    shutil.rmtree(member.dir, ignore_errors=True)
+    return run(*command, snapshot, *identity(member), *flags).stderr
+
+
+def replace(snapshot, member, *flags, status=0):
+    return run(*COMMANDS["service"], snapshot, "--set-aside", *identity(member), *flags, status=status).stderr
+
+
+def paste_printed(said):
+    command, = re.findall(r"^  (etcdctl restore .*)", said, re.MULTILINE)
+    run("/bin/sh", "-ec", command, environment={"PATH": os.path.dirname(ETCD)}, cwd="/")
+
+
+def saved_and_gone_on(cluster):
+    """Returns a snapshot and its revision. The cluster has stopped after more writes."""
+    first = cluster.start().members[0]
+    revision = write(first, 3, b"saved")
+    snapshot = OURS.save(first, cluster.dir + "/saved.db")
+    write(first, 5, b"later")
+    wait_same(cluster.members)
+    cluster.halt()
+    return snapshot, revision
+
+
+def cluster_id(member):
+    return post(member, "maintenance/status")["header"]["cluster_id"]
+
+
+def every_command_bumps_unless_told():
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        member, = cluster.start().members
+        old_id = cluster_id(member)
+        cluster.halt()
+        snapshot, revision = saved_and_gone_on(cluster)
+        for command in COMMANDS.values():
+            assert "--bump-revision 0 keeps" in restore(command, snapshot, member)
+            assert shown(member.start()) == (revision + BILLION, b"saved") and cluster_id(member) != old_id
+            assert "compacted" in etcdctl(OURS.ctl, member, "watch", "key", "--rev", revision + 6, status=5).stderr
+            member.stop()
+            for flag, bump in ("--bump-revision=0", 0), ("--mark-compacted=false", 0), ("--bump-revision=%d" % BILLION, BILLION):
+                restore(command, snapshot, member, flag)
+                assert shown(member.start()) == (revision + bump, b"saved") and cluster_id(member) == old_id
+                member.stop()
+
+
+def beside_etcd():
+    """etcd's tool and etcd on one host. Its default does not mix with ours, and the printed flags do."""
+    theirs = etcd_tools()
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        snapshot, revision = saved_and_gone_on(cluster)
+        *ours, other = cluster.members
+        other.binary = theirs.etcd
+        for flags, bump, follows in ([], BILLION, False), ([], BILLION, True), (["--bump-revision=0"], 0, True):
+            said, _ = (restore(COMMANDS["etcdutl"], snapshot, member, *flags) for member in ours)
+            printed = shlex.split(re.search("^  (--initial-cluster .*)", said, re.MULTILINE)[1])
+            if follows:
+                restore(COMMANDS["etcdutl"], snapshot, ours[1], *printed)
+            restore([theirs.utl, "snapshot", "restore"], snapshot, other, *printed * follows)
+            since = other.log_size()
+            for member in cluster.members:
+                member.start()
+            assert [write(member, 1) for member in ours] == [revision + bump + 1, revision + bump + 2]
+            if follows:
+                assert write(other, 1) == revision + bump + 3
+            else:
+                other.wait_for_log("cluster ID mismatch", since=since)
+                assert not other.healthy()
+            for member in cluster.members:
+                member.kill()
+
+
+def a_second_restore_passes_the_first():
+    """The manual's command, twice for one file, and the second time on only two hosts."""
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        snapshot, revision = saved_and_gone_on(cluster)
+        *restored, forgotten = cluster.members
+        for member in *cluster.members, restored[0]:  # unused data is no obstacle
+            assert "etcdctl restore" not in replace(snapshot, member).partition("token undone-")[2]
+        seen = write(cluster.start().members[2], 20, b"wrong")
+        assert seen == revision + BILLION + 20
+        wait_same(cluster.members)
+        for member in cluster.members:
+            member.kill()
+        for member in restored:
+            before = files_in(member.dir), sorted(os.listdir(member.dir))
+            said = replace(snapshot, member, status=1)
+            assert "reached revision %d" % seen in said and (files_in(member.dir), sorted(os.listdir(member.dir))) == before, said
+            paste_printed(said)
+        assert "reached revision %d" % seen in replace(snapshot, restored[0], status=1), "unused data hides the used"
+        for member in forgotten, *restored:
+            member.start()
+        assert write(wait_leader(restored), 1, b"new") > seen + BILLION // 2
+        restored[0].wait_for_log("cluster ID mismatch")
+        assert not forgotten.healthy()
+
+
+def etcds_data_counts_too():
+    theirs = etcd_tools()
+    with Stopped(theirs.etcd) as cluster, cluster.logs_on_failure():
+        snapshot, _ = saved_and_gone_on(cluster)
+        member, = cluster.members
+        restore([theirs.utl, "snapshot", "restore"], snapshot, member, "--bump-revision=%d" % (7 * BILLION), "--mark-compacted")
+        seen = write(member.start(), 1)
+        member.stop()
+        paste_printed(replace(snapshot, member, status=1))
+        member.binary = ETCD
+        assert write(member.start(), 1) > seen
+
+
+def one_host_repeats_the_restore():
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        snapshot, _ = saved_and_gone_on(cluster)
+        for member in cluster.members:
+            replace(snapshot, member)
+        wait_one_history(cluster.start().members)
+        host = cluster.members[2]
+        revision = write(host, 3)
+        host.stop()
+        assert "If the other members still serve, do not restore" in replace(snapshot, host, status=1)
+        assert write(host.start(), 1) == revision + 1
+
+
+def a_standby_is_named():
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        first, = cluster.start().members
+        standby = membership.add_learner(cluster, "standby", ETCD, "--learner-role=replica")
+        write(standby.start(), 1)
+        snapshot = OURS.save(first, cluster.dir + "/saved.db")
+        cluster.halt()
+        cluster.members.remove(standby)
+        for command in COMMANDS.values():
+            assert "the restored cluster lacks standby" in restore(command, snapshot, first)
+
+
+def names_stay_text():
+    with Stopped(ETCD, 2) as cluster, cluster.logs_on_failure():
+        snapshot, _ = saved_and_gone_on(cluster)
+        first, second = cluster.members
+        first.name, second.name = "a\x1b[2J\u009b", "b $(false) 'c"
+        for command in COMMANDS.values():
+            shutil.rmtree(first.dir)
+            done = run(*command, snapshot, *identity(first))
+            assert not re.search("[\x1b\u009b]", done.stdout + done.stderr), done
+            for line in re.findall("^  (.*--initial-cluster .*)", done.stderr, re.MULTILINE):
+                words = run("/bin/sh", "-c", "printf '%s\\n' " + line).stdout.splitlines()
+                assert words[words.index("--initial-cluster") + 1].endswith(",%s=%s" % (second.name, second.peer_url)), line
+
+
+if __name__ == "__main__":
+    run_cases([every_command_bumps_unless_told, beside_etcd, a_second_restore_passes_the_first, etcds_data_counts_too,
+               one_host_repeats_the_restore, a_standby_is_named, names_stay_text], only=sys.argv[2:], at_once=3)
+    leave()
