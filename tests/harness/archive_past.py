@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from harness import s3
-from harness.archives import check_restore
+from harness.archives import check_restore, is_note
 from harness.client import Client
 from harness.cluster import Cluster
 from harness.damage import crc32c
@@ -136,11 +136,13 @@ class Past:
         return self.cluster.__exit__(*failure)
 
     def names(self):
-        """Of the objects of changes."""
+        """Of the objects of changes, without notes."""
         if not self.mock:
-            return {TIMELINE + "changes/" + name for name in os.listdir(Path(self.archive.place, TIMELINE, "changes"))}
-        with self.mock.lock:
-            return {name for name in self.mock.objects if "/changes/" in name}
+            names = {TIMELINE + "changes/" + name for name in os.listdir(Path(self.archive.place, TIMELINE, "changes"))}
+        else:
+            with self.mock.lock:
+                names = {name for name in self.mock.objects if "/changes/" in name}
+        return {name for name in names if not is_note(name)}
 
     def age(self, names):
         """As if they had been stored six hours ago."""

@@ -5,6 +5,7 @@ import functools
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -120,6 +121,14 @@ class Archive:
         os.replace(self.place + ".new", self.place)
         return folder
 
+    def open_rows(self):
+        """Without the time of the end, which each archiver that stops moves on."""
+        *rows, last = self.rows()
+        return [*rows, last | {"to": None}]
+
+    def files_with_changes(self):
+        return {path for path in self.files("changes") if not is_note(path)}
+
     def rows(self):
         return json.loads(self.run("list", "-w", "json").stdout)
 
@@ -146,6 +155,11 @@ class Archive:
 
     def files(self, folder, timeline=1):
         return sorted(glob.glob("%s/timelines/%04d/%s/*" % (self.place, timeline, folder)))
+
+
+def is_note(path):
+    """An object of changes without a revision, such as each archiver leaves when it stops."""
+    return bool(re.search(r"/(\d{19})-\1-", path))
 
 
 def moment(shift_ns=0):

@@ -110,7 +110,8 @@ void event_log_peer(uint64_t member_id, uint64_t now_ms, const struct peer_notic
         fields[count++] = LOG_HEX("remote-peer-cluster-id", notice->theirs);
         fields[count++] = LOG_STR("hint",
                                   "that member belongs to another cluster: it first started with "
-                                  "another --initial-cluster-token or --initial-cluster");
+                                  "another --initial-cluster-token or --initial-cluster, or only "
+                                  "one of the two was restored");
     }
     /* Bitnami's start script deletes the data of a member that logs this field. So, as in etcd, a
      * member that a stranger has dialed does not log it. Nor does either side of a restore, whose

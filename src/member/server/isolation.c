@@ -19,7 +19,7 @@ static const struct isolation_refusal {
      "members hold different histories; do not wipe any, and run etcd doctor"},
     {PEER_NOTICE_CLUSTER_REJECTED,
      "cluster ID mismatch: members first started with different --initial-cluster or "
-     "--initial-cluster-token; etcd doctor says which"},
+     "--initial-cluster-token, or only some were restored; etcd doctor says which"},
     {PEER_NOTICE_ID_MISMATCH, "the others expect another member at this peer URL; run etcd doctor"},
     {PEER_NOTICE_VERSION_MISMATCH, "a peer's version is incompatible"},
 };

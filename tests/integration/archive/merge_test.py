@@ -38,7 +38,7 @@ def three_archivers():
     for _ in range(2):
         past.go_on(DAY_MS - HOUR_MS, 3 * MINUTE_MS, archivers=3, batch_max=3)
         past.take_base()
-    originals, rows, history = past.names(), past.archive.rows(), past.archive.run("history", "07").stdout
+    originals, rows, history = past.names(), past.archive.open_rows(), past.archive.run("history", "07").stdout
     with past:
         merged = past.merge(archivers=3)
         past.merge()
@@ -49,10 +49,7 @@ def three_archivers():
     assert sum(time_of(name) < past.times[1] + 23 * HOUR_MS for name in past.names()) < 30
     assert {name for name in originals if time_of(name) > hours_ago(22)} < past.names()
     past.check(10)
-    *_, last = past.archive.rows()
-    assert last["to"] >= rows[-1]["to"], "an archiver that stops notes when it saw the cluster"
-    rows[-1]["to"] = last["to"]
-    assert past.archive.rows() == rows and past.archive.run("history", "07").stdout == history
+    assert past.archive.open_rows() == rows and past.archive.run("history", "07").stdout == history
     past.archive.run("verify")
 
 
@@ -101,9 +98,9 @@ def late_changes():
     past.go_on(10 * MINUTE_MS, MINUTE_MS, archivers=0)
     past.store_changes(101, 111, late_ms=past.times[111])
     past.go_on(HOUR_MS, MINUTE_MS)
-    before = past.archive.rows(), [past.answer_at(time_ms) for time_ms in past.times[45:120:6]]
+    before = past.archive.open_rows(), [past.answer_at(time_ms) for time_ms in past.times[45:120:6]]
     past.shrink()
-    assert (past.archive.rows(), [past.answer_at(time_ms) for time_ms in past.times[45:120:6]]) == before
+    assert (past.archive.open_rows(), [past.answer_at(time_ms) for time_ms in past.times[45:120:6]]) == before
     assert len(past.names()) < 12
 
 
@@ -256,12 +253,12 @@ def keys_stay():
                 follower.wait_revision(revisions[line])
             if line != lines[-1]:
                 follower.stop()
-        originals = set(archive.files("changes"))
+        originals = archive.files_with_changes()
         for day in 2, 3:
             clock.set(clock_ns=day * DAY_NS)
             follower.wait_for_log("merged old changes", count=day - 1)
         follower.stop()
-    assert len(originals & set(archive.files("changes"))) <= 1  # the first note
+    assert not originals & archive.files_with_changes()
     for line, revision in revisions.items():
         keys.write_text(line + "\n" + 32 * "03")  # the file must hold a key
         archive.snapshot("--rev", revision - 1)
@@ -296,12 +293,12 @@ def leases_and_large_values():
                 follower.wait_revision(client.put(b"k", value, lease=7).header.revision)
             if ttl == 1000:
                 follower.stop()
-        originals = set(archive.files("changes"))
+        originals = archive.files_with_changes()
         for day in 2, 3:
             clock.set(clock_ns=day * DAY_NS)
             follower.wait_for_log("merged old changes", count=day - 1)
         follower.stop()
-    assert len(originals & set(archive.files("changes"))) <= 2  # the large one, and the first note
+    assert len(originals & archive.files_with_changes()) <= 1  # the large one
     archive.run("verify")
     for revision, ttl in (3, 1000), (10, 2000):
         archive.snapshot("--rev", revision)

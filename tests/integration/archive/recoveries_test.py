@@ -254,6 +254,7 @@ def the_default_bump_hides_no_fall():
         said = site.archive.snapshot("--timeline=1")
         assert "--bump-revision 3000000000 " in said, said
         site.write(2)
+        site.write(2)
         assert "Timeline 2" in site.archive.snapshot()
 
 

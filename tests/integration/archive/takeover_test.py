@@ -31,7 +31,7 @@ def a_week():
         past.go_on(DAY_MS, 18000, archivers=3, batch_max=3)
         past.take_base()
     past.store_changes(5000, 5500, late_ms=past.times[5550])
-    count, rows = len(past.names()), old.rows()
+    count, rows = len(past.names()), old.open_rows()
     with past:
         for _ in range(2):
             past.check(2, old)
@@ -40,7 +40,7 @@ def a_week():
     for archive in old, past.archive:
         past.check(20, archive)
         assert [past.answer_at(time_ms, archive) for time_ms in past.times[4990:5600:61]] == list(range(4990, 5600, 61))
-        assert archive.rows() == rows
+        assert archive.open_rows() == rows
         archive.run("verify")
     days = [(time_of(name) - past.times[1]) // DAY_MS for name in past.names()]
     assert all(days.count(day) < 100 for day in range(5))
@@ -60,7 +60,7 @@ def both_releases_with_encryption():
         followers[0].wait_healthy()
         for day in range(11):
             if day == 7:
-                originals = set(new.files("changes"))
+                originals = new.files_with_changes()
                 followers.append(new.follow(cluster.endpoints(), *flags))
             for _ in range(4):
                 history.write(3)
@@ -70,7 +70,7 @@ def both_releases_with_encryption():
             bases = len(new.files("bases"))
             clock.set(clock_ns=(day + 1) * (DAY_NS + HOUR_NS))
             wait_for(lambda bases=bases: len(new.files("bases")) > bases, followers[0].log_text)
-        wait_for(lambda: len(originals & set(new.files("changes"))) <= 1, followers[1].log_text)
+        wait_for(lambda: not originals & new.files_with_changes(), followers[1].log_text)
         for follower in followers:
             follower.wait_healthy()
             assert not follower.metric("faults_total"), follower.log_text()

@@ -211,7 +211,8 @@ def a_cluster_and_its_restored_copy():
         etcdctl(ETCDCTL, member, "put", "k", "v")
         etcdctl(ETCDCTL, member, "snapshot", "save", saved)
         run(ETCDUTL, "snapshot", "restore", saved, "--data-dir", copy.dir, "--name", copy.name, "--initial-cluster-token",
-            cluster.token, "--initial-cluster", cluster.initial_cluster(), "--initial-advertise-peer-urls", copy.peer_url)
+            cluster.token, "--initial-cluster", cluster.initial_cluster(), "--initial-advertise-peer-urls", copy.peer_url,
+            "--bump-revision=0")
         with copy.cluster:
             expect(as_client(member.client + "," + copy.client), lambda report: report.has("fail", "origin"))
 

@@ -194,7 +194,7 @@ def undo_ends_watches_and_locks_out():
         shutil.copy(files[0], files[1])
         for text in said[:2]:
             paste(printed(text, "token undone-"))
-        bump = int(re.search(r"--bump-revision (\d+)", said[0])[1])
+        bump = int(re.search(r"--bump-revision (\d+)", printed(said[0], "token undone-"))[1])
         assert_kept(cluster, (revision + bump, b"later"), "cluster ID mismatch")
         first, second, _ = cluster.members
         first.start()

@@ -170,7 +170,7 @@ class Past(MovingCluster):
         saved = Path(self.dir, "saved.db")
         saved.write_bytes(self.snapshot(self.members[0]))
         tools = [[self.etcdctl() if self.minor < "3.6" else foreign.program("etcdutl-3.7")]]
-        tools += [[self.ours + "utl", "--for-etcd"]]
+        tools += [[self.ours + "utl", "--for-etcd", "--bump-revision=0"]]
         tool, *more = self.rng.choice(tools)
         self.halt(kill=True)
         self.token += "+"

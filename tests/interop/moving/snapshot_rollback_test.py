@@ -24,14 +24,13 @@ def roll_back(args, version):
         cluster.enable_authentication()
         keys, revision = cluster.state(first)["keys"], first.revision()
         assert cluster.tool("etcdctl", "--endpoints", first.client, "--user", ROOT, "snapshot", "save", saved).returncode == 0
-        for bump in (0, 1000):
+        for bump, flags in (0, ["--bump-revision=0"]), (10**9, []):
             cluster.halt(kill=True)
             for member in cluster.members:
                 shutil.rmtree(member.dir)
                 done = cluster.tool("etcdutl", "snapshot", "restore", saved, "--target-version", cluster.minor,
                                     "--data-dir", member.dir, "--name", member.name, "--initial-cluster",
-                                    cluster.initial_cluster(), "--initial-advertise-peer-urls", member.peer_url,
-                                    *["--bump-revision=%d" % bump, "--mark-compacted"] * bool(bump))
+                                    cluster.initial_cluster(), "--initial-advertise-peer-urls", member.peer_url, *flags)
                 assert done.returncode == 0, done.stdout
             cluster.start(cluster.theirs)
             for member in cluster.members:
