@@ -20,6 +20,10 @@
 #define ARCHIVE_REVISION_FORMAT "%019" PRId64
 #define ARCHIVE_TIME_MS_MAX     UINT64_C(8999999999999) /* in the year 2255 */
 
+/* The ID of a note that only says when a follower last saw the cluster. No restore reads it, so a
+ * later base needs none of the keys of that follower. */
+#define ARCHIVE_ID_LAST_SIGHT 1
+
 enum archive_kind {
     ARCHIVE_START,   /* a timeline begins; its name has only the timeline */
     ARCHIVE_BASE,    /* a snapshot of some revision from `after` to `last` */

@@ -20,7 +20,7 @@ err archive_path_offer(void *path, const struct archive_name *name)
     if (self->reached >= self->goal && name->last > self->reached)
         return ARCHIVE_ENOUGH;
     if (name->after > self->reached || name->last < self->reached ||
-        (name->last == self->reached && !is_note))
+        (name->last == self->reached && (!is_note || name->id == ARCHIVE_ID_LAST_SIGHT)))
         return OK;
     archive_names_add(&self->names, name);
     self->reached = name->last;
