@@ -55,7 +55,7 @@ def main():
             member.stop()
             run(TOOLS.utl, "export", "--data-dir", member.dir, "--target-version=3.4", environment=SHARE)
         shutil.rmtree(member.dir)
-        run(TOOLS.utl, "snapshot", "restore", snapshot, "--data-dir", member.dir, environment=SHARE)
+        run(TOOLS.utl, "snapshot", "restore", snapshot, "--data-dir", member.dir, "--bump-revision=0", environment=SHARE)
         revision = serves_on(member, TOOLS.etcd, revision)
         member.stop()
         run(TOOLS.ctl, "backup", "--data-dir", member.dir, "--backup-dir", member.dir + ".backup",
