@@ -198,6 +198,14 @@ groups:
           summary: "Members of {{ $labels.job }} hold different histories. The majority may have lost data."
           runbook_url: "file:///usr/share/doc/coracle/docs/reference/problems.md#split-brain"
 
+      - alert: EtcdOtherClusterCalls
+        expr: coracle_problems{job=~".*etcd.*", kind="other-cluster"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A member of another cluster calls {{ $labels.instance }}. A cluster from before a recovery may still serve."
+          runbook_url: "file:///usr/share/doc/coracle/docs/reference/problems.md#other-cluster"
+
       - alert: EtcdFilesDamaged
         expr: coracle_files_damaged{job=~".*etcd.*"} == 1
         for: 10m

@@ -92,6 +92,7 @@ etcdutl_exe = executable('etcdutl', files(
   'etcdutl/cmd_hashkv.c',
   'etcdutl/cmd_identity.c',
   'etcdutl/cmd_migrate.c',
+  'etcdutl/cmd_newest.c',
   'etcdutl/cmd_salvage.c',
   'etcdutl/cmd_version.c',
   'etcdutl/commands.c',
@@ -103,6 +104,7 @@ etcdutl_exe = executable('etcdutl', files(
 backup_moment_src = files('backup/days.c', 'backup/moment.c') # tests link them too
 backup_deps = [nightly_dep, drill_dep, conns_dep]
 backup_exe = executable('etcd-backup', files(
+  'backup/cmd_compare.c',
   'backup/cmd_copies.c',
   'backup/cmd_download.c',
   'backup/cmd_drill.c',
@@ -123,13 +125,15 @@ backup_exe = executable('etcd-backup', files(
   include_directories: include_directories('.'),
   install: meson.is_cross_build())
 
-etcd_deps = [cli_dep, proxy_dep, server_dep, doctor_dep]
+etcd_deps = [cli_dep, proxy_dep, server_dep, doctor_dep, offline_dep]
 etcd_exe = executable('etcd', files(
   'etcd/allocator.c',
   'etcd/cmd_container_health.c',
   'etcd/cmd_doctor.c',
+  'etcd/cmd_force.c',
   'etcd/cmd_gateway.c',
   'etcd/cmd_grpc_proxy.c',
+  'etcd/force_check.c',
   'etcd/main.c',
   'etcd/proxy_command.c',
 ), dependencies: etcd_deps,

@@ -15,6 +15,12 @@ int backup_run_base(struct ctl *ctl, const void *options, struct strings args);
 
 int backup_run_list(struct ctl *ctl, const void *options, struct strings args);
 
+struct compare_options {
+    int64_t revision, timeline;
+};
+extern const struct flag compare_flags[];
+int backup_run_compare(struct ctl *ctl, const void *options, struct strings args);
+
 struct history_options {
     bool prefix, from_key, deletions;
     int64_t timeline;

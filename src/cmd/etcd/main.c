@@ -8,6 +8,7 @@
 #include "config/service_checks.h"
 #include "etcd/cmd_container_health.h"
 #include "etcd/cmd_doctor.h"
+#include "etcd/cmd_force.h"
 #include "etcd/proxy_command.h"
 #include "io/standard_files.h"
 #include "observe/audit_log.h"
@@ -140,6 +141,8 @@ int main(int argc, char **argv)
     release_set(coracle_version);
     if (argc > 1 && strcmp(argv[1], "doctor") == 0)
         return doctor_command_main(argc - 2, argv + 2);
+    if (argc > 1 && strcmp(argv[1], "force") == 0)
+        return force_command_main(argc - 2, argv + 2);
     if (argc == 2 && strcmp(argv[1], "container-health") == 0)
         return container_health_command_main();
     const struct proxy_command *proxy = argc > 1 ? proxy_command_find(argv[1]) : NULL;

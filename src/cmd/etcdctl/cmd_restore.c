@@ -353,8 +353,8 @@ static void print_saving(const struct set_aside_list *old, const char *data, con
     print_flag("wal-dir", old->newest_wal, arena);
     (void)fputs(
         " --replay-wal\n"
-        "It must print the same cluster and history for each member. Copy the file with the "
-        "highest term, and then entry, over those of the others.\n",
+        "`etcdutl newest` names the member with the newest of these folders. Copy its file over "
+        "those of the others.\n",
         stderr);
 }
 

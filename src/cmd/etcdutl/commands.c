@@ -123,8 +123,10 @@ static const struct command commands[] = {
      .use = "identity --data-dir {data dir} [flags]",
      .brief = "Prints which cluster and member a data directory holds",
      .more = "It prints the cluster ID, the history ID (0 if unknown), the commit index, the "
-             "member ID\n"
-             "and the number of voters (0 if the log does not list this member as one).",
+             "member ID,\n"
+             "the number of voters (0 if the log does not list this member as one), and the term "
+             "and index\n"
+             "of the log's last entry.",
      .group = GROUP_UTILITY,
      .flags = identity_flags,
      .options_bytes = sizeof(struct data_dir_options),
@@ -138,6 +140,16 @@ static const struct command commands[] = {
      .flags = migrate_flags,
      .options_bytes = sizeof(struct migrate_options),
      .run = etcdutl_run_migrate,
+     .offline = true},
+    {.name = "newest",
+     .use = "newest [flags]",
+     .brief = "Names the member with the newest data",
+     .more = "It reads a line for each stopped member: a name, and then the output of `etcdutl "
+             "identity`.\n"
+             "It fails if the members are of different clusters or histories, or if a log cannot "
+             "be read.",
+     .group = GROUP_UTILITY,
+     .run = etcdutl_run_newest,
      .offline = true},
     COMMAND_OPTIONS,
     {.name = "snapshot",

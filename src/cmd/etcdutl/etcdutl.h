@@ -32,6 +32,7 @@ extern const struct flag export_flags[];
 int etcdutl_run_export(struct ctl *ctl, const void *options, struct strings args);
 extern const struct flag identity_flags[];
 int etcdutl_run_identity(struct ctl *ctl, const void *options, struct strings args);
+int etcdutl_run_newest(struct ctl *ctl, const void *options, struct strings args);
 extern const struct flag salvage_flags[];
 int etcdutl_run_salvage(struct ctl *ctl, const void *options, struct strings args);
 

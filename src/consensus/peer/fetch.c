@@ -43,6 +43,11 @@ static err parse(struct peer_fetch *self, const struct peer_conn *conn,
     result->origin = origin_parse(peer_conn_header(conn, ORIGIN_HEADER));
     (void)id_parse(peer_conn_header(conn, TOKEN_HEADER), &result->token_digest).code;
     result->applied_index = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
+    struct history history = {0};
+    (void)history_parse(peer_conn_header(conn, HISTORY_HEADER), &history).code;
+    result->history_id = history.id;
+    result->last_term = history.newest.term;
+    result->last_index = history.newest.index;
     result->learners = learner_report_read(peer_conn_header(conn, LEARNER_REPORT_HEADER));
     return peer_members_parse(body, &self->arena, &result->members, &result->member_count);
 }

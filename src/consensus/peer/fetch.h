@@ -29,6 +29,8 @@ struct peer_fetch_result {
     const struct member *members; /* ascending id */
     size_t member_count;
     uint64_t applied_index;         /* members: as of which entry; 0: not said, as etcd does not */
+    uint64_t history_id;            /* members: of who answered; 0: not known */
+    uint64_t last_term, last_index; /* members: where its log ends; 0: not said */
     struct learner_report learners; /* members: of who answered */
     char server_version[32];        /* version: "3.7.1" */
     char cluster_version[32];       /* "3.7.0" or "not_decided" */

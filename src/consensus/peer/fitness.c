@@ -4,6 +4,8 @@
 
 #include <pthread.h>
 
+#define OTHER_CLUSTER_MS 15000 /* a member that runs calls again within this time */
+
 static pthread_mutex_t summary_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct fitness_summary summary;
 
@@ -40,12 +42,23 @@ struct fitness_summary fitness_summary(void)
     return copy;
 }
 
+void fitness_note_other_cluster(struct peers *peers, uint64_t cluster_id, struct bytes urls)
+{
+    struct other_cluster *other = &peers->other_cluster;
+    *other = (struct other_cluster){.id = cluster_id};
+    for (size_t i = 0; i < urls.len && i + 1 < sizeof(other->urls); i++)
+        other->urls[i] = urls.data[i] > ' ' && urls.data[i] <= '~' ? (char)urls.data[i] : '?';
+    peers->other_cluster_until_ms = io_loop_now_ms(peers->loop) + OTHER_CLUSTER_MS;
+}
+
 void fitness_update(struct peers *peers)
 {
     if (!peers->handler.health)
         return;
     struct fitness_summary next = {.all_stream = true};
     peers->handler.health(peers->ctx, &next.cluster);
+    if (io_loop_now_ms(peers->loop) < peers->other_cluster_until_ms)
+        next.other_cluster = peers->other_cluster;
     LIST_FOREACH (node, &peers->peers) {
         const struct peer *peer = LIST_ENTRY(node, struct peer, node);
         for (size_t i = 0; i < next.cluster.count; i++) {

@@ -21,10 +21,19 @@ unsigned fitness_troubles(struct bytes condition, uint64_t lag_entries);
 struct bytes fitness_files_text(const struct replica_view *view);
 /* An unknown word counts as FILES_DAMAGED, and a missing header as FILES_UNTOLD. */
 enum files_state fitness_files_parse(struct bytes text);
+/* Notes a refused call of raft. */
+void fitness_note_other_cluster(struct peers *peers, uint64_t cluster_id, struct bytes urls);
 /* Sets the metrics and the summary from the replica's records. */
 void fitness_update(struct peers *peers);
 
+/* A member of another cluster takes this one for its peer, as after a recovery with a new ID. */
+struct other_cluster {
+    uint64_t id;    /* 0: none has called lately */
+    char urls[128]; /* of the last caller; printable */
+};
+
 struct fitness_summary {
+    struct other_cluster other_cluster;
     struct health_cluster cluster;
     int64_t clock_offsets_ns[HEALTH_MEMBERS_MAX]; /* in the same order */
     bool all_stream; /* all peers are known to send snapshots as streams */

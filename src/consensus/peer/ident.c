@@ -222,6 +222,8 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
         return refusal;
     }
     note_refusal(self, exchange);
+    if (theirs)
+        fitness_note_other_cluster(self, theirs, urls);
     if (!peer || !peer->cluster_said)
         peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_CLUSTER_MISMATCH,
                                                  .peer = from,

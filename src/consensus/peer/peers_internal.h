@@ -199,6 +199,8 @@ struct peers {
     struct peer_hashes *hashes;
     struct peer_examiner *examiner; /* borrowed; may be NULL */
     struct refusals refusals;
+    struct other_cluster other_cluster;
+    uint64_t other_cluster_until_ms;
     bool reports_due;
     bool shut_down;
 };

@@ -330,7 +330,8 @@ void config_usage(struct buf *out)
 {
     /* Only ERR_LIMIT can be missed here, by a caller that chose too small a buffer. */
     (void)!buf_printf(out,
-                      "Usage:\n\n  etcd [flags]\n  etcd doctor [flags]\n  etcd gateway start "
+                      "Usage:\n\n  etcd [flags]\n  etcd doctor [flags]\n  etcd force [flags]\n  "
+                      "etcd gateway start "
                       "[flags]\n  etcd grpc-proxy "
                       "start [flags]\n\nFlags, each also as ETCD_NAME_OF_FLAG in the "
                       "environment:\n\n")

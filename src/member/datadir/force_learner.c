@@ -25,8 +25,8 @@ static bool has_leader(const struct survey *survey, struct text_list urls)
     return err_ok(survey_ask(survey, PEER_FETCH_DOWNGRADE, urls, READ_TIMEOUT_MS).error);
 }
 
-/* NULL if there is none. Only a URL that has answered with our cluster's ID is asked again. */
-static const char *url_with_leader(const struct survey *survey)
+/* Only a URL that has answered with our cluster's ID is asked again. */
+const char *force_learner_find_leader(const struct survey *survey)
 {
     for (size_t i = 0; i < survey->count; i++) {
         const struct survey_answer *answer = &survey->answers[i];
@@ -55,7 +55,7 @@ err force_learner_check(struct boot *boot, struct survey *survey, const char **r
     survey->cluster_id = boot->cluster_id;
     survey->member_id = boot->member_id;
     survey_run(survey, others);
-    const char *url = url_with_leader(survey);
+    const char *url = force_learner_find_leader(survey);
     if (!url)
         return OK;
     *ret_reason = arena_printf(

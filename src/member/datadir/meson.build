@@ -20,6 +20,7 @@ datadir_src = files(
   'log_metadata.c',
   'log_replay.c',
   'namesake.c',
+  'newest.c',
   'observation.c',
   'opened_store.c',
   'placeholder.c',

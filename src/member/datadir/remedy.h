@@ -8,6 +8,9 @@
 /* In the data directory; `etcdctl restore --set-aside` keeps there what it replaces. */
 #define SET_ASIDE_FOLDER "member.replaced"
 
+/* Likewise; `etcd force` keeps its copies there. */
+#define FORCE_COPIES_FOLDER "member.before-force"
+
 #define REMEDY_TOO_NEW                                              \
     "the data is of a newer version of etcd than " ETCD_API_VERSION \
     "; downgrade the cluster with that etcd first"

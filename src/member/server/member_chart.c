@@ -237,6 +237,8 @@ static void add_syncs(Doctorpb__Chart *self, struct arena *arena)
 static void add_observations(Doctorpb__Chart *self, struct arena *arena)
 {
     const struct fitness_summary seen = fitness_summary();
+    if (seen.other_cluster.id)
+        problems_add_other_cluster(self, seen.other_cluster.id, seen.other_cluster.urls, arena);
     for (size_t i = 0; i < self->n_members; i++) {
         Doctorpb__Member *member = self->members[i];
         if (member->id == self->member_id)

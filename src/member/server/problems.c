@@ -30,6 +30,9 @@ static const struct row {
 } rows[] = {
     {"reverted-founder", CRITICAL, "health", REMEDY_FENCED, TROUBLE_FENCED},
     {"split-brain", CRITICAL, "history", HISTORY_REMEDY, TROUBLE_SPLIT_BRAIN, TROUBLE_OTHER_CALLER},
+    {"other-cluster", CRITICAL, "other-cluster",
+     "If a recovery has replaced that cluster, disable its members and keep their data: clients "
+     "may still write there. Otherwise run `etcd doctor` on the caller's host."},
     {"no-leader", CRITICAL, "no-leader", "A majority of the voters must run and reach each other.",
      TROUBLE_NO_LEADER},
     {"unreachable", WARNING, "", "Start the member. If it runs, ask `etcdctl doctor`.",
@@ -207,6 +210,14 @@ void problems_add_memory(Doctorpb__Chart *chart, int64_t store_bytes, uint64_t c
     if (store_bytes > (int64_t)cache_bytes)
         ADD(&own, "memory", "has a store of %.0f MB, but memory to cache only %.0f MB",
             (double)store_bytes / 1e6, (double)cache_bytes / 1e6);
+}
+
+void problems_add_other_cluster(Doctorpb__Chart *chart, uint64_t cluster_id, const char *urls,
+                                struct arena *arena)
+{
+    const struct subject own = {chart, arena, chart->member_id, chart->name};
+    ADD(&own, "other-cluster", "is called by a member of the cluster %" PRIx64 "%s%s", cluster_id,
+        urls[0] ? " at " : "", urls);
 }
 
 void problems_add_peer(Doctorpb__Chart *chart, const Doctorpb__Member *peer, unsigned troubles,

@@ -17,6 +17,9 @@ void problems_add_memory(Doctorpb__Chart *chart, int64_t store_bytes, uint64_t c
 /* It is the cluster's problem, because all members may see the same client. */
 void problems_add_client(Doctorpb__Chart *chart, const struct tls_late_client *client,
                          int64_t now_s, struct arena *arena);
+/* A member of another cluster, at these peer URLs, takes the owner for its peer. */
+void problems_add_other_cluster(Doctorpb__Chart *chart, uint64_t cluster_id, const char *urls,
+                                struct arena *arena);
 /* Adds what the owner sees of another member. */
 void problems_add_peer(Doctorpb__Chart *chart, const Doctorpb__Member *peer, unsigned troubles,
                        int64_t clock_offset_ns, struct arena *arena);

@@ -4,6 +4,7 @@
  * with data ignores them, and they go stale as members change. */
 #include "doctor/judge_internal.h"
 
+#include "datadir/newest.h"
 #include "datadir/remedy.h"
 #include "state/history.h"
 #include "state/origin.h"
@@ -122,6 +123,24 @@ static const Doctorpb__Chart *main_chart(const struct charts *charts)
     return best;
 }
 
+/* Such a side may take writes, so the number of its members says nothing about its worth. */
+static bool side_has_leader(const struct charts *charts, const Doctorpb__Chart *chart)
+{
+    for (size_t i = 0; i < charts->count; i++)
+        if (have_same_origin(charts->items[i], chart) && chart_runs(charts->items[i]) &&
+            !charts->items[i]->is_leaderless)
+            return true;
+    return false;
+}
+
+static const char *keep_both_sides(const struct review *self, const Doctorpb__Chart *chart)
+{
+    return TEXT(self,
+                "The side of %s has a leader, and may have taken writes. Do not wipe any member "
+                "yet: find out which side the clients use, and save a snapshot of each.",
+                chart->name);
+}
+
 static bool differ(const char *a, const char *b)
 {
     return a[0] && b[0] && strcmp(a, b) != 0;
@@ -143,11 +162,14 @@ static void judge_other_cluster(const struct review *self, const Doctorpb__Chart
     } else if (!chart->has_data) {
         remedy = "To join it, run `etcdctl member add`.";
     }
-    if (chart->has_data)
+    const char *first = self->host ? "" : "Check --endpoints first. ";
+    if (side_has_leader(self->charts, chart))
+        remedy = TEXT(self, "%s%s", first, keep_both_sides(self, chart));
+    else if (chart->has_data)
         remedy = TEXT(self,
                       "%s%s If %s holds no data that you need, stop it, move its data directory "
                       "away, and start it.",
-                      self->host ? "" : "Check --endpoints first. ", remedy, chart->name);
+                      first, remedy, chart->name);
     review_say(self, FINDING_FAIL, "cluster-id", chart->name,
                TEXT(self, "%s another cluster than %s: %s",
                     chart->has_data ? "belongs to" : "would bootstrap", most->name, cause),
@@ -186,8 +208,9 @@ static bool judge_histories(const struct review *self)
 /* An operator who must force a cluster needs the member that an election would choose. */
 static void judge_newest(const struct review *self)
 {
-    const char *names = NULL, *newest = NULL, *untold = NULL;
-    struct entry_digest end = {0};
+    const char *names = NULL, *untold = NULL;
+    struct log_end told[CHARTS_MAX];
+    size_t count = 0;
     bool has_leader = false, has_rollback = false;
     for (size_t i = 0; i < self->charts->count; i++) {
         const Doctorpb__Chart *chart = self->charts->items[i];
@@ -200,16 +223,22 @@ static void judge_newest(const struct review *self)
         }
         has_rollback |= history.is_rolled_back;
         names = judge_list(self, names, chart->name);
-        if (history.newest.term > end.term ||
-            (history.newest.term == end.term && history.newest.index > end.index)) {
-            end = history.newest;
-            newest = chart->name;
-        }
+        told[count++] =
+            (struct log_end){chart->name,         chart->cluster_id,
+                             history.id,          origin_parse(bytes_str(chart->origin)),
+                             history.newest.term, history.newest.index};
     }
-    if (!newest || (has_leader && !has_rollback))
+    if (!count || (has_leader && !has_rollback))
         return;
-    const char *ends = TEXT(self, "ends at term %llu, entry %llu", (unsigned long long)end.term,
-                            (unsigned long long)end.index);
+    const struct newest found = newest_choose(told, count);
+    if (found.verdict != NEWEST_FOUND) {
+        review_say(self, FINDING_UNKNOWN, "newest-data", names,
+                   TEXT(self, "cannot be compared: %s", newest_refusal(found, self->arena)), NULL);
+        return;
+    }
+    const char *newest = found.member->name;
+    const char *ends = TEXT(self, "ends at term %" PRIu64 ", entry %" PRIu64, found.member->term,
+                            found.member->index);
     if (untold) /* etcd and earlier releases */
         review_say(
             self, FINDING_UNKNOWN, "newest-data", untold,
@@ -230,10 +259,13 @@ static void judge_cluster(const struct review *self, const Doctorpb__Chart *char
     if (chart->cluster_id && chart->cluster_id != most->cluster_id)
         judge_other_cluster(self, chart, most);
     else if (origins_differ(ours, theirs))
-        review_say(self, FINDING_FAIL, "origin", chart->name,
-                   TEXT(self, "began with %s, and %s with %s", origin_describe(ours, a), most->name,
-                        origin_describe(theirs, b)),
-                   "Restore all members from one file, or replace this member. " REMEDY_DIFFERS);
+        review_say(
+            self, FINDING_FAIL, "origin", chart->name,
+            TEXT(self, "began with %s, and %s with %s", origin_describe(ours, a), most->name,
+                 origin_describe(theirs, b)),
+            side_has_leader(self->charts, chart)
+                ? keep_both_sides(self, chart)
+                : "Restore all members from one file, or replace this member. " REMEDY_DIFFERS);
 }
 
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */

@@ -127,7 +127,8 @@ static bool wal_is_left_over(struct restoring *self)
 static bool is_harmless(const char *name)
 {
     return strcmp(name, OFFLINE_LOST_AND_FOUND) == 0 || strcmp(name, REPAIR_RECORD_NAME) == 0 ||
-           strcmp(name, EVIDENCE_FOLDER) == 0 || strcmp(name, SET_ASIDE_FOLDER) == 0;
+           strcmp(name, EVIDENCE_FOLDER) == 0 || strcmp(name, SET_ASIDE_FOLDER) == 0 ||
+           strcmp(name, FORCE_COPIES_FOLDER) == 0;
 }
 
 /* A directory that is not there, or is empty except for `passed`, harmless names and the log's

@@ -208,7 +208,7 @@ def directory_and_page_tell_the_identity():
         second.stop()
         assert page(first)[0] == 503
         shutil.rmtree(Path(second.dir, "member/store"))
-        assert stored(second) | {"index": before["index"]} == before | {"history": "0", "voters": "2"}
+        assert stored(second) | {key: before[key] for key in ("index", "term", "entry")} == before | {"history": "0", "voters": "2"}
 
         first.stop()
         first.flags = ["--force-new-cluster"]

@@ -50,8 +50,8 @@ def wrong_backup(reader):
     folders = [re.search(r"/var/lib/etcd/member.replaced/\S+", said)[0] for said in reader.run(show)]
     for host, folder in zip(reader.members, folders):
         enter(host, "OLD=" + folder)
-    ends = [[int(number) for number in re.findall(r"(?:term|entry) (\d+)", said)] for said in reader.run(salvage)]
-    newest = ends.index(max(ends))
+    named = enter(reader.admin, "etcdutl newest <<END\n%sEND" % "".join(reader.run(salvage))).strip()
+    newest = reader.members.index(reader.hosts[named])
     restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"), is_refused=True)
 
 
@@ -61,8 +61,11 @@ def volume_snapshots(reader):
         enter(reader.admin, "ETCDCTL_ENDPOINTS=https://%s:2379 etcdctl put moment %s" % (host.address, host.name), repeat=True)
         reader.run(take, [host])
     enter(reader.admin, "etcdctl put moment later", repeat=True)
-    for block in go_back:
-        reader.run(block)
+    revert, start = go_back
+    reader.run(revert)
+    lines = "".join(reader.run(blocks("disaster-recovery.md", "Find the member with the newest data")[0]))
+    enter(reader.admin, "etcdutl newest <<END\n%sEND" % lines, "etcd3\n")
+    reader.run(start)
     enter(reader.admin, "etcdctl get moment --print-value-only", "etcd3\n", repeat=True)
 
 

@@ -5,7 +5,6 @@
 It prints the figures that the page states."""
 import contextlib
 import itertools
-import json
 import os
 import pathlib
 import re
@@ -168,10 +167,10 @@ class Play:
         lags = [1000 * (watch.lines[key] - self.writer.acknowledged[key][1]) for key in keys]
         print("lag: median %.0f ms, longest %.0f ms" % (statistics.median(lags), max(lags)), flush=True)
 
-    def takeover_does_nothing(self):
+    def takeover_does_nothing(self, reason):
         pid = self.standby.main_pid()
-        self.standby.try_sh("cd; " + blocks(PAGE, "Take over")[1][0])
-        assert self.standby.main_pid() == pid
+        status, _, said = self.standby.try_sh("cd; " + blocks(PAGE, "Take over")[2][0])
+        assert status == 1 and reason in said and self.standby.main_pid() == pid, said
 
     def keeps_data_while_stopped(self, host, block):
         """The block is pasted on a later day, while a voter is down."""
@@ -187,28 +186,54 @@ class Play:
         members = self.reader.members
         pids = [host.main_pid() for host in members]
         self.reader.follow(PAGE, "Drill")
-        self.takeover_does_nothing()
+        self.takeover_does_nothing("has a leader")
         self.standby.sh("echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd/etcd.conf; ! systemctl restart etcd")
         self.standby.sh("sed -i /^ETCD_FORCE_NEW_CLUSTER=/d /etc/etcd/etcd.conf")
         self.standby.wait_for_log("still has a leader")
         self.wait_standby()
         assert [host.main_pid() for host in members] == pids and "/app/drill" not in keys_of(self.admin)
 
+    def first_site_returns(self):
+        """Its members are turned away, and stay out when the line fails again."""
+        for host in self.reader.members:
+            host.may_exit(0)
+            host.sh("systemctl start --no-block etcd")
+            enter(host, "ls /var/lib/etcd/member/forced-out && systemctl stop etcd", repeat=True)
+        self.set_line(cut=1)
+        for host in self.reader.members:
+            enter(host, "! systemctl start etcd && journalctl -u etcd | grep 'so it stays out'; systemctl stop etcd")
+        self.set_line()
+
+    def give_up(self):
+        """The first site was only out of reach, and has been turned away since."""
+        reader, admin = self.reader, self.admin
+        fence, _, make_cluster, *_ = blocks(PAGE, "Take over")
+        reader.run(fence)
+        reader.run(make_cluster)
+        self.first_site_returns()
+        self.standby.sh("systemctl stop etcd")
+        reader.follow(PAGE, "Give up")
+        enter(admin, "etcdctl member remove standby1", repeat=True)
+        reader.run(blocks(PAGE, "Go back")[-1])
+        self.start_replica()
+
     def take_over(self):
         """The line fails first, so the first site accepts writes that the standby never gets. Returns those."""
         reader, admin, writer = self.reader, self.admin, self.writer
-        fence, make_cluster, move_clients, *grow = blocks(PAGE, "Take over")
+        fence, ask_archive, make_cluster, move_clients, *grow = blocks(PAGE, "Take over")
         with writer.writing(MEMBERS):
             writer.wait_writes(50)
             self.set_line(cut=1)
             writer.wait_writes(50)
             enter(self.standby, "! curl -sf http://192.168.1.11:2381/readyz", repeat=True)
             reader.run(fence)
+        enter(admin, "! (%s)" % blocks(PAGE, "Drill")[0][0].splitlines()[1])
+        reader.run(ask_archive)
         began = time.monotonic()
-        reader.run(make_cluster)
+        self.shared_revision = int(re.search(r"shares with the old cluster is (\d+)", reader.run(make_cluster)[0])[1])
         enter(admin, "ETCDCTL_ENDPOINTS=https://192.168.1.11:2379 " + AS_APP + "put /app/config green", "OK\n")
         print("first write after %.1f s" % (time.monotonic() - began), flush=True)
-        self.takeover_does_nothing()
+        self.takeover_does_nothing("only voter already")
         reader.run(move_clients)
         lost = set(writer.acknowledged) - keys_of(admin)
         revisions = [writer.acknowledged[key][0] for key in lost]
@@ -216,10 +241,12 @@ class Play:
         assert revision_of(self.standby) > max(revisions)
         enter(admin, "timeout 60 etcdctl watch /app/ --prefix --rev %d 2>&1 | grep compacted" % (max(revisions) + 1))
         self.set_line()
+        self.first_site_returns()
         with writer.writing(STANDBYS):
             for block in grow:
                 reader.run(block)
             writer.wait_writes(10)
+        self.takeover_does_nothing("no other member")
         self.keeps_data_while_stopped(self.standby, make_cluster)
         reader.follow("production.md", "Enable backups", hosts=self.standbys[1:])
         self.standby.sh("systemctl start etcd-backup && /usr/libexec/etcd-backup --check")
@@ -228,12 +255,11 @@ class Play:
     def recover(self, lost):
         reader, admin = self.reader, self.admin
         save, compare = blocks(PAGE, "Recover the lost writes")
-        _, start_copy, _, delete_copy = blocks(PAGE, "Drill")
+        _, start_copy, _, delete_copy, _ = blocks(PAGE, "Drill")
         ends = [[int(number) for number in re.search(r"term (\d+), entry (\d+)", said).groups()] for said in reader.run(save)]
         copy(reader.members[ends.index(max(ends))], "/root/copy.db", admin)
         reader.run(start_copy)
-        status = self.standby.sh("etcdutl snapshot status -w json $(ls /root/takeover-*.db | tail -n 1)")
-        enter(admin, "REV=%d" % json.loads(status)["revision"])
+        enter(admin, "REV=%d" % self.shared_revision)
         reader.run(compare)
         listed = set(admin.read("/root/lost.txt").split())
         assert listed & set(self.writer.acknowledged) == lost
@@ -291,6 +317,7 @@ def main(build, switch):
             play.measure_lag()
             play.drill()
         play.check(moments)
+        play.give_up()
         for _ in range(2):
             play.recover(play.take_over())
             play.check(moments)

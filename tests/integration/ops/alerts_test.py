@@ -285,6 +285,15 @@ def data_rots(cluster, prometheus):
         follower.start()
 
 
+def another_cluster_calls(cluster, prometheus):
+    with prometheus.fires("EtcdOtherClusterCalls"):
+        stranger = Cluster(ETCD, 1, token="another")
+        caller, = stranger.members
+        caller.flags = ["--initial-cluster", f"{caller.name}={caller.peer_url},lost={cluster.members[0].peer_url}"]
+        caller.start()
+    stranger.stop()
+
+
 def majority_is_founded_again(cluster, prometheus):
     emptied = [member for member in cluster.members if ALL not in member.flags]
     kept, = set(cluster.members) - set(emptied)
@@ -322,6 +331,7 @@ def main():
         bits_flip(cluster, prometheus)
         learners_come(cluster, prometheus)
         data_rots(cluster, prometheus)
+        another_cluster_calls(cluster, prometheus)
         majority_is_founded_again(cluster, prometheus)
         assert prometheus.fired == ALERTS, ALERTS - prometheus.fired
 

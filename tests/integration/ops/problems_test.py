@@ -273,6 +273,25 @@ def split_brain(page):
         assert not any(p["kind"] == "unreachable" and p["name"] == good.name for p in problems_at(others[0]))
 
 
+def other_cluster(page):
+    """One host is restored as a new cluster, and the two others go on."""
+    with Stopped(ETCD, 3) as cluster:
+        first, *old = cluster.start().members
+        etcdctl(first, "snapshot", "save", first.dir + ".db")
+        first.stop()
+        shutil.rmtree(first.dir)
+        run("etcdutl", "snapshot", "restore", first.dir + ".db", "--data-dir", first.dir, "--name", first.name,
+            "--initial-cluster", f"{first.name}={first.peer_url}", "--initial-advertise-peer-urls", first.peer_url,
+            "--initial-cluster-token=new")
+        first.start().wait_healthy()
+        cluster.members = [first]  # it knows no others
+        finds(page, "other-cluster", first, first, is_ready=True)
+        assert any(member.peer_url in str(problems_at(first)) for member in old)
+        for member in old:
+            member.stop()
+        wait_for(lambda: not problems_at(first), "the problem ends with the calls")
+
+
 def reverted_founder(page):
     with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster:
         first, _ = revert_founder(cluster, ETCD)
@@ -331,7 +350,7 @@ def overload(page):
 def main():
     with {"data": contextlib.nullcontext, "browser": open_page}[sys.argv[2]]() as page:
         run_cases([absence, disks, data, split_brain, rollback, settings_and_certificates, space, memory, users, overload,
-                   reverted_founder, slow_disk, a_pause_is_no_wrong_clock], page, only=sys.argv[3:], at_once=4)
+                   other_cluster, reverted_founder, slow_disk, a_pause_is_no_wrong_clock], page, only=sys.argv[3:], at_once=4)
     assert sys.argv[3:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
 
 

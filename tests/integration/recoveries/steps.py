@@ -23,10 +23,7 @@ from deployment import Deployment, Host
 STEPS = {}
 # Only these may give a revision out twice, so that a Bystander is misled.
 REUSE_REVISIONS = {"unbumped", "revert_all", "put_back"}
-# Their fixed bump is too little after an earlier one.
-REUSE_REVISIONS |= {"takeover", "go_back"}
 DEFAULT_BUMP = 10**9
-BUMP = ["--bump-revision=1000000000", "--mark-compacted"]
 
 
 @dataclasses.dataclass
@@ -311,29 +308,24 @@ def add_standby(scene):
 
 
 def make_cluster_of_standby(scene):
-    """The runbook's block, which an operator pastes again if it was interrupted."""
-    def paste(**more):
-        if standby.data.exists():
-            files.append(site.new_path("takeover"))
-            site.run("etcdutl", "snapshot", "salvage", files[-1], "--data-dir", standby.dir, "--replay-wal")
-        run(site.program("etcdctl"), "restore", "--config=/dev/null", "--backup-dir", files[-1], "--set-aside", *BUMP,
-            "--data-dir", standby.dir, "--name", standby.name, "--initial-advertise-peer-urls", standby.peer_url,
-            "--initial-cluster=%s=%s" % (standby.name, standby.peer_url),
-            "--initial-cluster-token=takeover-%d" % next(site.numbers), **more)
-    site, standby, files = scene.site, scene.host, []
+    """The runbook's command, which an operator runs again if it was interrupted."""
+    site, standby = scene.site, scene.host
+    command = [site.program("etcd"), "force", "--without=" + ",".join(host.name for host in standby.others), "--",
+               *standby.args()[1:]]
     if scene.is_interrupted:
-        site.faults.strike("renameat", KILLS_BEFORE, spare=scene.rng.randrange(3))
-        paste(environment=site.faults.environment, status=-signal.SIGKILL)
-        paste()
-    paste()
+        site.faults.strike("renameat", KILLS_BEFORE, spare=scene.rng.randrange(5))
+        run(*command, environment=site.faults.environment, status=-signal.SIGKILL)
+    run(*command, environment=site.clock.environment)
     start(scene, standby)
 
 
 def take_over(scene):
     """The standby misses the first site's last writes, which come back from that site's disks."""
-    def salvage_from(folder):
-        said = site.run("etcdutl", "snapshot", "salvage", folder / "lost.db", "--data-dir", folder, "--replay-wal")
-        return [int(number) for number in re.search(r"term (\d+), entry (\d+)", said).groups()], folder / "lost.db"
+    def salvage_newest(folders):
+        lines = "".join("%s %s" % (folder, site.run("etcdutl", "identity", "--data-dir", folder)) for folder in folders)
+        newest = run(site.program("etcdutl"), "newest", stdin=lines).stdout.strip()
+        site.run("etcdutl", "snapshot", "salvage", newest + "/lost.db", "--data-dir", newest, "--replay-wal")
+        return newest + "/lost.db"
     site, standby = scene.site, scene.host
     add_standby(scene)
     standby.halt(scene.is_interrupted)
@@ -345,7 +337,7 @@ def take_over(scene):
     make_cluster_of_standby(scene)
     scene.ledger.go_back(site.acknowledged)
     assert int(standby.header()["revision"]) > revision and key not in standby.contents().keys
-    site.run("etcdctl", "undelete", "/live/", "--prefix", "--from", max(map(salvage_from, folders))[1], "--apply")
+    site.run("etcdctl", "undelete", "/live/", "--prefix", "--from", salvage_newest(folders), "--apply")
     site.start_writer()
     regrow(scene)
 

@@ -146,12 +146,12 @@ class Cluster:
             raise Failure(f"The control node lacks {name}. Install Coracle, or put that program into {folder}.")
         return found
 
-    def run(self, tool: str, *words: object,
-            environment: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+    def run(self, tool: str, *words: object, environment: Mapping[str, str] | None = None,
+            stdin: str = "") -> subprocess.CompletedProcess[str]:
         """The shell's ETCDCTL_ variables may be another cluster's."""
         command = [self.tool(tool), *map(str, words)]
         inherited = {name: value for name, value in os.environ.items() if not name.startswith(("ETCDCTL_", "ETCDUTL_"))}
-        done = subprocess.run(command, env={**inherited, **(environment or {})}, input="", capture_output=True,
+        done = subprocess.run(command, env={**inherited, **(environment or {})}, input=stdin, capture_output=True,
                               encoding="utf-8", errors="replace")
         if done.returncode:
             raise Failure(f"{' '.join(command)} has failed:\n{done.stdout}{done.stderr}".strip())

@@ -158,23 +158,20 @@ def stop_survivor(cluster: Cluster) -> Result:
 
 
 def choose_survivor(cluster: Cluster) -> Result:
-    """As in an election of raft, the last entry's term counts first, and then its index."""
+    """`etcdutl newest` has the rule."""
     stopped = {each["item"]: each for each in cluster.results["coracle_stopped"]["results"]}
-    ends = {host: list(each.get("log_end", [])) for host, each in stopped.items()}
-    told = [f"{host}: its log ends at term {end[0]}, entry {end[1]}." for host, end in ends.items() if end]
-    refuse((host for host, end in ends.items() if not end and len(ends) > 1),
-           " ".join(["has a damaged log, or Coracle 0.3.0. Name a host in coracle_survivor.", *told]))
-    ids = {m.host: stopped[m.host]["cluster_id"] or ("" if undoing.folder_on(cluster, m) else m.survey.cluster_id)
-           for m in cluster.planned("survivors")}
-    histories = {host: each["history_id"] for host, each in stopped.items()}
-    # By hand, no record tells which host an earlier restore has left out.
-    is_unknown = cluster.by_hand and len(ids) > 1 and not all(ids.values())
-    for kind, marks in ("clusters", ids), ("histories", histories):
-        if is_unknown or len(set(marks.values()) - {""}) > 1:
-            named = ", ".join(f"{host} ({mark or 'unknown'})" for host, mark in marks.items())
-            raise Failure(" ".join([f"The survivors may be of different {kind}: {named}. Name a host in "
-                                    "coracle_survivor.", *told]))
-    return {"host": max(ends, key=ends.__getitem__), "report": told}
+    lines, told = [], []
+    for host, each in stopped.items():
+        term, entry = each.get("log_end") or ("", "")
+        lines.append(f"{host} cluster={each['cluster_id']} history={each['history_id']} term={term} entry={entry}")
+        told += [f"{host}: its log ends at term {term}, entry {entry}."] if each.get("log_end") else []
+    if len(stopped) == 1:
+        return {"host": next(iter(stopped)), "report": told}
+    try:
+        return {"host": cluster.run("etcdutl", "newest", stdin="\n".join(lines)).stdout.strip(), "report": told}
+    except Failure as refusal:
+        advice = "Install Coracle 0.9.0 or later on the control node, or name" if "unknown command" in str(refusal) else "Name"
+        raise Failure(" ".join([f"{refusal}\n{advice} a host in coracle_survivor.", *told])) from refusal
 
 
 def survivor_snapshot(cluster: Cluster) -> Path:

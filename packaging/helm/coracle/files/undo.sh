@@ -19,9 +19,9 @@ describe_folder() (
     printf ' %s' "$1,$claim,$(own cluster),$(own history),$end"
 )
 
-# Reads a line of "POD SENDER FOLDER..." for each Pod. Prints "POD FOLDER", or else fails with the reason.
-# As in an election of raft, the last entry's term counts first, and then its index.
-newest_folder() {
+# Reads a line of "POD SENDER FOLDER..." for each Pod. Prints the folders that may hold the replaced cluster,
+# as `etcdutl newest` reads them, or else fails with the reason.
+replaced_folders() {
     sort | awk -v space="$NAMESPACE" -v request="$RESTORE_ID/$RESTORE_UNDO" -v undo="$RESTORE_UNDO" '
         function refuse(reason) { print reason; exit 1 }
         function is_same() { return f[3] "" == cluster && (f[4] "" == history || f[4] == "0" || history == "0") }
@@ -37,15 +37,21 @@ newest_folder() {
             if (!claim) refuse("no Pod has data that the restore " undo " has replaced. Correct restore.undo, or roll back. There is:" all)
             for (i = 1; i <= n; i++) {
                 split(row[i], f, ",")
-                if ((f[2] + 0 || is_same()) && f[5] == "") refuse(pod[i] " cannot read the log in " f[1] "; name another Pod: restore.undo=" undo "@POD")
-                if (f[2] + 0 == claim && !is_same()) refuse("the restore " undo " has replaced different clusters; name a Pod: restore.undo=" undo "@POD")
-                if (is_same() && (!best || f[5] + 0 > term || (f[5] + 0 == term && f[6] + 0 > entry))) {
-                    best = pod[i] " " f[1]; term = f[5] + 0; entry = f[6] + 0
-                }
+                if (f[2] + 0 == claim || is_same() || (f[2] + 0 && f[5] == ""))
+                    print pod[i] ":" f[1], "cluster=" f[3], "history=" f[4], "term=" f[5], "entry=" f[6]
             }
-            print best
         }'
 }
+
+# Reads the same. Prints "POD:FOLDER", or else fails with the reason.
+newest_folder() (
+    found=$(replaced_folders) || { echo "$found" && exit 1; }
+    [ "$(echo "$found" | wc -l)" != 1 ] || { echo "${found%% *}" && exit; }
+    etcdutl newest --help 2>/dev/null | grep -q 'etcdutl newest' ||
+        { echo "this image cannot compare folders; take 0.9.0 or later, or name a Pod: restore.undo=$RESTORE_UNDO@POD" && exit 1; }
+    newest=$(echo "$found" | etcdutl newest 2>&1) || { echo "${newest#Error: }; name a Pod: restore.undo=$RESTORE_UNDO@POD" && exit 1; }
+    echo "$newest"
+)
 
 # Sets $creator and $origin. No log grows during a restore, so all Pods come to the same result.
 choose_origin() {
@@ -54,7 +60,7 @@ choose_origin() {
     announce
     choice=$({ echo "$ETCD_NAME $offer" && { [ -n "$RESTORE_MEMBER" ] || fetch_from_others folders; }; } | newest_folder) || return 1
     echo "the newest data from before the restore $RESTORE_UNDO: $choice"
-    origin=${choice#* } creator=${choice% *}
+    origin=${choice#*:} creator=${choice%%:*}
     creator=${creator##*-}
 }
 

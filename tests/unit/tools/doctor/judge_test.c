@@ -484,7 +484,10 @@ static void another_cluster_id_is_explained(void **state)
     m[1]->cluster_id = 8;
     EXPECT(
         "fail cluster-id: etcd1  belongs to another cluster than etcd2: --initial-cluster is a "
-        "stale list*holds no data that you need*\n");
+        "stale list*Do not wipe any member*\n");
+    m[1]->is_leaderless = true;
+    EXPECT("fail cluster-id: etcd1 *stale list*holds no data that you need*\nfail no-leader: *\n");
+    m[1]->is_leaderless = false;
     m[1]->initial_cluster = m[2]->initial_cluster;
     EXPECT("fail cluster-id: *another first start*\n");
     m[1]->token_fingerprint = "02";
@@ -496,7 +499,42 @@ static void members_must_begin_with_the_same_data(void **state)
     m[1]->origin = "5-01";
     EXPECT(""); /* etcd does not say */
     m[2]->origin = m[3]->origin = "6-02";
-    EXPECT("fail origin: etcd1  began with a snapshot of revision 5*\n");
+    EXPECT("fail origin: etcd1  began with a snapshot of revision 5*Do not wipe any member*\n");
+}
+
+/* Each of the three is of one of two clusters, and has a leader or not. */
+static void no_side_with_a_leader_is_discarded(void **state)
+{
+    for (unsigned bits = 0; bits < 1 << 2 * COUNT; bits++) {
+        struct charts charts = {0};
+        struct findings findings = {.arena = &arena};
+        bool has_leader[2] = {false};
+        for (unsigned i = 1; i <= COUNT; i++) {
+            m[i]->cluster_id = 8 + (bits >> (2 * i - 2) & 1);
+            m[i]->is_leaderless = bits >> (2 * i - 1) & 1;
+            has_leader[m[i]->cluster_id - 8] |= !m[i]->is_leaderless;
+            (void)charts_add(&charts, m[i]);
+        }
+        doctor_judge(&charts, NULL, &findings);
+        for (size_t i = 0; i < findings.count; i++) {
+            const struct finding *finding = findings.items[i];
+            if (finding->remedy && strstr(finding->remedy, "move its data"))
+                assert_false(has_leader[m[finding->subject[4] - '0']->cluster_id - 8]);
+        }
+    }
+}
+
+static void the_newest_data_is_named_only_within_one_cluster(void **state)
+{
+    for (unsigned i = 1; i <= COUNT; i++) {
+        m[i]->is_leaderless = true;
+        m[i]->history = arena_printf(&arena, "0-0-0-1-2-%u-%u-0", 10 * i, i == 2 ? 3 : 2);
+    }
+    EXPECT("fail no-leader: *\n");
+    m[2]->cluster_id = 8;
+    EXPECT(
+        "fail cluster-id: *\nunknown newest-data: *cannot be compared: *different clusters*\n"
+        "fail no-leader: *\n");
 }
 
 static void what_is_not_told_is_unknown(void **state)
@@ -698,6 +736,8 @@ int main(void)
         TEST(settings_and_versions_are_compared),
         TEST(another_cluster_id_is_explained),
         TEST(members_must_begin_with_the_same_data),
+        TEST(no_side_with_a_leader_is_discarded),
+        TEST(the_newest_data_is_named_only_within_one_cluster),
         TEST(what_is_not_told_is_unknown),
         TEST(the_odd_clock_is_named),
         TEST(a_slow_answer_is_no_wrong_clock),
