@@ -1,6 +1,8 @@
 /* An operator restores three hosts from one file with the old token, one by one, and may forget
  * any. The old history has an ID. Its origin is unknown, as after a migration, or is that of the
  * same file. The old data is set aside, or removed by hand. Members that run etcd are left out.
+ * That is a restore with an explicit bump, or a second one with the default; a first one with the
+ * default gives other IDs, and needs none of these rules.
  *
  * Checked: a restored member refuses a forgotten host at every moment, unless the origins are equal
  * and the old data is gone; restored members never refuse each other, however late one comes.

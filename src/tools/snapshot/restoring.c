@@ -5,6 +5,7 @@
 #include "offline/files.h"
 #include "offline/misfit.h"
 #include "offline/snapshot_file.h"
+#include "state/default_bump.h"
 #include "tool/ctl.h"
 #include "tool/progress.h"
 #include "tool/tool_log.h"
@@ -19,8 +20,7 @@ const char *restoring_bump_flags(uint64_t bump_revision, struct arena *arena)
                         bump_revision ? " --mark-compacted" : "");
 }
 
-/* It names the bump and the whole token, because other hosts may have a tool with other defaults.
- */
+/* It names the bump and the whole token, because other hosts' tools may have other defaults. */
 static void tell_other_hosts(const struct restore_options *options, struct arena *arena)
 {
     struct cluster_list list;
@@ -82,10 +82,10 @@ static bool member_wants_placeholder(void)
 int restoring_set_bump(const struct flag_set *flags, int64_t bump_revision, bool mark_compacted,
                        struct restore_options *options)
 {
-    bool has_bump = flag_given(flags, "bump-revision"),
-         has_mark = flag_given(flags, "mark-compacted");
-    if (!has_bump && has_mark && !mark_compacted)
-        bump_revision = 0;
+    bool has_bump = flag_given(flags, "bump-revision");
+    bool has_mark = flag_given(flags, "mark-compacted");
+    if (!has_bump)
+        bump_revision = has_mark && !mark_compacted ? 0 : DEFAULT_BUMP;
     if (bump_revision < 0)
         return ctl_fail(CTL_BAD_ARGS, "--bump-revision is below zero");
     if (has_mark && (bump_revision > 0) != mark_compacted)

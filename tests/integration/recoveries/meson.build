@@ -3,7 +3,7 @@ recovery_sequences = [files('sequences_test.py'), etcd_exe, disk_fault]
 process_tests += [
   ['recoveries-unmounted', 'essential', [recovery_sequences, 'shortcut', 'unmounted']],
   ['recoveries-undo', 'ordinary', [recovery_sequences, 'pitr', 'shortcut:2:interrupted', 'undo:1:far:day']],
-  ['recoveries-going-back', 'ordinary', [recovery_sequences, 'restore', 'put_back', 'etcd', 'revert_one:2:far']],
+  ['recoveries-going-back', 'ordinary', [recovery_sequences, 'restore_beside_etcd', 'put_back', 'etcd', 'revert_one:2:far']],
   ['recoveries-standby', 'ordinary', [recovery_sequences, 'go_back:2:interrupted']],
   ['recoveries-standby-again', 'release',
     [recovery_sequences, 'takeover', 'takeover:2:interrupted', 'go_back', 'go_back:3:interrupted:day', 'pitr:1:far'], long_plain_run],

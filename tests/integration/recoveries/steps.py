@@ -431,6 +431,30 @@ def etcd(scene):
 
 
 @step
+def restore_beside_etcd(scene):
+    """etcd's tool restores one host, with the flags that ours has printed. That host runs etcd for a while."""
+    site, host, file = scene.site, scene.host, scene.moment.nightly
+    set_all_aside(scene)
+    scene.ledger.go_back(scene.moment.contents)
+    said, _ = (restore_host(scene, other, "etcdutl", "snapshot", "restore", file, *bump_beyond_all(scene),
+                            "--initial-cluster-token=restored-%d" % scene.ledger.history) for other in host.others)
+    if os.path.exists(host.dir):
+        os.rename(host.dir, site.new_path("old"))  # that tool takes no directory with earlier restores in it
+    printed = re.search("^  (--initial-cluster .*)", said, re.MULTILINE)[1]
+    run(foreign.program("etcdutl-3.7"), "snapshot", "restore", file, "--data-dir", host.dir, "--name", host.name,
+        "--initial-advertise-peer-urls", host.peer_url, *shlex.split(printed))
+    host.binary, host.flags = foreign.etcd("3.7"), []
+    host.login = ""  # etcd would wait for the index in a token of the old log
+    site.start_all()
+    for member in site.members:
+        member.wait_ready()
+    site.write()
+    host.halt(scene.is_interrupted)
+    host.binary = site.program("etcd")
+    start(scene, host)
+
+
+@step
 def previous_release(scene):
     for programs in foreign.program(foreign.PREVIOUS), scene.site.programs:
         scene.site.restart_archiver(programs)

@@ -74,6 +74,19 @@ def every_command_bumps_unless_told():
                 member.stop()
 
 
+def bumps_add_up():
+    """The bump is no change of a key, and a compaction must not take it from the next snapshot."""
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        snapshot, revision = saved_and_gone_on(cluster)
+        member, = cluster.members
+        for bumps in 1, 2, 3:
+            restore(COMMANDS["etcdutl"], snapshot, member)
+            assert shown(member.start()) == (revision + bumps * BILLION, b"saved")
+            OURS.at(member, "defrag")
+            OURS.save(member, snapshot)
+            member.stop()
+
+
 def beside_etcd():
     """etcd's tool and etcd on one host. Its default does not mix with ours, and the printed flags do."""
     theirs = etcd_tools()
@@ -178,6 +191,7 @@ def names_stay_text():
 
 
 if __name__ == "__main__":
-    run_cases([every_command_bumps_unless_told, beside_etcd, a_second_restore_passes_the_first, etcds_data_counts_too,
-               one_host_repeats_the_restore, a_standby_is_named, names_stay_text], only=sys.argv[2:], at_once=3)
+    run_cases([every_command_bumps_unless_told, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
+               etcds_data_counts_too, one_host_repeats_the_restore, a_standby_is_named, names_stay_text],
+              only=sys.argv[2:], at_once=3)
     leave()
