@@ -154,7 +154,9 @@ class Archive:
         return done.stderr
 
     def files(self, folder, timeline=1):
-        return sorted(glob.glob("%s/timelines/%04d/%s/*" % (self.place, timeline, folder)))
+        """Without the notes of archivers that have stopped, which no restore reads."""
+        paths = glob.glob("%s/timelines/%04d/%s/*" % (self.place, timeline, folder))
+        return sorted(path for path in paths if not path.endswith("-%016x" % 1))
 
 
 def is_note(path):

@@ -9,7 +9,6 @@ import functools
 import os
 import pathlib
 import random
-import re
 import shutil
 import sys
 import threading
