@@ -1,6 +1,7 @@
 /* etcd-backup: results on stdout, everything else on stderr. */
 #include "backup/backup.h"
 #include "backup/settings.h"
+#include "base/crash.h"
 #include "io/standard_files.h"
 
 #include <signal.h>
@@ -10,6 +11,7 @@
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
+    crash_prepare();
     static struct ctl ctl; /* outlives main if a lookup, which cannot be cancelled, still runs */
     struct strings args = {(const char *const *)argv + (argc > 0),
                            (unsigned)(argc > 0 ? argc - 1 : 0)};

@@ -1,4 +1,5 @@
 /* etcdctl: results on stdout, everything else on stderr. */
+#include "base/crash.h"
 #include "ctl_v2/v2.h"
 #include "io/standard_files.h"
 #include "tool/command.h"
@@ -20,6 +21,7 @@ static int output_close(int code)
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
+    crash_prepare();
     static struct ctl ctl; /* outlives main if a lookup, which cannot be cancelled, still runs */
     const struct strings args = {(const char *const *)argv + (argc > 0),
                                  (unsigned)(argc > 0 ? argc - 1 : 0)};

@@ -1,4 +1,5 @@
 /* etcdutl: results on stdout, everything else on stderr. */
+#include "base/crash.h"
 #include "etcdutl/etcdutl.h"
 #include "io/standard_files.h"
 
@@ -9,6 +10,7 @@
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
+    crash_prepare();
     struct ctl ctl = {0};
     const struct strings args = {(const char *const *)argv + (argc > 0),
                                  (unsigned)(argc > 0 ? argc - 1 : 0)};

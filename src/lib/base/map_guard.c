@@ -3,6 +3,7 @@
 #include "base/map_guard.h"
 
 #include "base/check.h"
+#include "base/crash.h"
 #include "base/fault_trap.h"
 
 #include <errno.h>
@@ -70,10 +71,7 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
         errno = saved;
         return;
     }
-    /* The read is repeated, and now ends the process with the core that belongs to it. */
-    (void)signal(SIGBUS, SIG_DFL);
-    if (info->si_code <= 0)
-        (void)raise(SIGBUS);
+    crash_by_signal(number, info);
 }
 
 /* With each mapping, since others may have put their own handler in its place. */

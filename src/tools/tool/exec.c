@@ -1,6 +1,7 @@
 #include "tool/exec.h"
 
 #include "base/check.h"
+#include "base/crash.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,7 +34,9 @@ err exec_start(struct strings words, struct strings extra, struct arena *arena, 
         argv[i] = arena_copy_str(arena, bytes_str(words.items[i]));
     CHECK(posix_spawn_file_actions_init(&actions) == 0);
     CHECK(posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0) == 0);
+    crash_lend_limit(true);
     int failed = posix_spawnp(ret_pid, argv[0], &actions, NULL, argv, environment(extra, arena));
+    crash_lend_limit(false);
     (void)posix_spawn_file_actions_destroy(&actions);
     if (failed == 0)
         return OK;

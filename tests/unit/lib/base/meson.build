@@ -2,6 +2,7 @@
 foreach name, suites : {
     'containers': ['unit'],
     'pages': ['unit'],
+    'secret': ['unit'],
     'values': ['unit'],
     'wheel': ['unit'],
     'metrics': ['unit', 'threads'],
