@@ -1,4 +1,5 @@
 /* etcd-bench: puts a load on a cluster of any etcd and says what it took. */
+#include "base/crash.h"
 #include "base/number.h"
 #include "bench/load.h"
 #include "cli/flags.h"
@@ -45,7 +46,7 @@ static const struct flag flags[] = {
     BOOL_FLAG(O, watch_prefix, "watch-prefix", "all watch the prefix of all keys"),
     INT_FLAG(O, watch_connections, "watch-connections", "10", "connections for watchers"),
     INT_FLAG(O, watch_streams, "watch-streams", "1", "streams on each of those connections"),
-    STRING_FLAG(O, users, "users", "", "NAME:PASSWORD,…; each connection logs in as the next"),
+    SECRET_FLAG(O, users, "users", "NAME:PASSWORD,…; each connection logs in as the next"),
     INT_FLAG(O, seed, "seed", "1", "chooses keys and values"),
     STRING_FLAG(O, pids, "pids", "", "PID,…; servers whose processor time and memory to measure"),
     INT_FLAG(O, sample_ms, "sample-ms", "50", "time between two samples of their memory"),
@@ -213,6 +214,7 @@ static void print_text(const struct load_config *config, const struct load_repor
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
+    crash_prepare();
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 0);
     struct options options;

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/etcd_version.h"
+#include "base/secret.h"
 #include "ctl_v2/v2_auth.h"
 #include "tls/context.h"
 #include "tool/ctl.h"
@@ -30,7 +31,7 @@ static const struct flag flags[] = {
      "DNS domain whose SRV records name the servers"},
     BOOL_FLAG(O, insecure_discovery, "insecure-discovery", "accept SRV records of http servers"),
     {"username", 'u', FLAG_STRING, "", offsetof(O, username),
-     "name[:password]; prompts for a missing password"},
+     "name[:password]; prompts for a missing password", .is_secret = true},
     STRING_FLAG(O, cert_file, "cert-file", "", "client certificate file"),
     STRING_FLAG(O, key_file, "key-file", "", "private key file of the client certificate"),
     STRING_FLAG(O, ca_file, "ca-file", "", "CA file to verify the servers' certificates"),
@@ -253,7 +254,7 @@ int v2_main(struct arena *arena, struct strings args)
         return V2_OK;
     }
     struct v2 self = {
-        .endpoints = strings_split(endpoints_text(&options), arena),
+        .endpoints = strings_split(secret_hide(arena, endpoints_text(&options)), arena),
         .output = options.output,
         .authorization = v2_authorization(options.username, arena),
         .no_sync = options.no_sync,

@@ -1,8 +1,9 @@
 /* etcd: the server. */
-#include "base/check.h"
+#include "base/crash.h"
 #include "base/etcd_version.h"
 #include "base/log.h"
 #include "base/release.h"
+#include "base/secret.h"
 #include "cli/version.h"
 #include "config/config.h"
 #include "config/service_checks.h"
@@ -34,28 +35,19 @@ static void print_usage(FILE *to)
     buf_done(&text);
 }
 
-/* Without the value of --discovery-password. */
-static void log_args(int argc, char **argv)
+static void log_args(struct config *config, int argc, char **argv)
 {
-    const char **shown = calloc((size_t)argc + 1, sizeof(*shown));
-    CHECK(shown);
-    for (int i = 0; i < argc; i++) {
-        struct bytes flag = bytes_str(argv[i] + strspn(argv[i], "-"));
-        shown[i] = argv[i];
-        if (bytes_has_prefix(flag, BYTES_LIT("discovery-password=")))
-            shown[i] = "--discovery-password=(hidden)";
-        else if (bytes_equal(flag, BYTES_LIT("discovery-password")) && i + 1 < argc)
-            shown[++i] = "(hidden)";
-    }
+    const char **shown = ARENA_ARRAY(&config->arena, const char *, argc + 1);
+    for (unsigned i = 0; i < (unsigned)argc; i++)
+        shown[i] = config_shown_argument(config, argv, i);
     LOGI("Running: ", LOG_STRS("args", shown));
-    free(shown);
 }
 
-static void log_first_lines(const struct config *config, int argc, char **argv)
+static void log_first_lines(struct config *config, int argc, char **argv)
 {
     LOGI("Coracle: a member of an etcd cluster, written anew in C",
          LOG_STR("coracle-version", coracle_version), LOG_STR("etcd-version", ETCD_VERSION));
-    log_args(argc, argv);
+    log_args(config, argc, argv);
     for (unsigned i = 0; i < config->notice_count; i++) {
         const struct config_notice *notice = &config->notices[i];
         bool is_about_fsync = strstr(notice->msg, "--unsafe-no-fsync");
@@ -85,13 +77,10 @@ static void log_first_lines(const struct config *config, int argc, char **argv)
 }
 
 /* What a configuration that cannot be used ends with: its line and its exit code. */
-static int refuse(const struct config *config, enum config_outcome outcome, const char *reason)
+static int refuse(struct config *config, enum config_outcome outcome, const char *reason)
 {
-    /* Unlike the journal, the status is open to every local user. */
-    bool may_quote_secret = strcasestr(reason, "password");
-    supervisor_exiting(PROBLEM_ID("start"),
-                       may_quote_secret ? "a password's setting is invalid; see the log" : reason,
-                       NULL);
+    reason = secret_hide(&config->arena, reason);
+    supervisor_exiting(PROBLEM_ID("start"), reason, NULL);
     if (outcome == CONFIG_USAGE) {
         (void)fprintf(stderr, "%s\n", reason);
         print_usage(stderr);
@@ -138,6 +127,7 @@ static const struct proxy_command *proxy_command_find(const char *name)
 int main(int argc, char **argv)
 {
     io_standard_files_ensure();
+    crash_prepare();
     release_set(coracle_version);
     if (argc > 1 && strcmp(argv[1], "doctor") == 0)
         return doctor_command_main(argc - 2, argv + 2);

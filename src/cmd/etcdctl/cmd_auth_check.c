@@ -3,6 +3,7 @@
  */
 #include "base/buf.h"
 #include "cli/text.h"
+#include "doctor/findings.h"
 #include "etcdctl/auth.h"
 #include "etcdctl/kv.h"
 #include "wire/base64.h"
@@ -101,17 +102,17 @@ static int fetch_roles(struct ctl *ctl, struct verdict *self, const char *user)
     return code;
 }
 
-static void print_simple(const struct verdict *self, const char *user)
+static void print_simple(const struct verdict *self, const char *user, struct arena *arena)
 {
     if (!self->allowed) {
-        (void)printf("Denied: no role of user %s may %s ", user,
+        (void)printf("Denied: no role of user %s may %s ", findings_tame(arena, user),
                      self->access == AUTHPB__PERMISSION__TYPE__READ ? "read" : "write");
         text_quote(stdout, self->first_denied);
     } else {
         (void)fputs("Allowed by:", stdout);
         for (size_t i = 0; i < self->role_count; i++)
             if (self->roles[i].used)
-                (void)printf(" %s", self->roles[i].name);
+                (void)printf(" %s", findings_tame(arena, self->roles[i].name));
     }
     (void)putchar('\n');
 }
@@ -162,7 +163,7 @@ int command_run_auth_check(struct ctl *ctl, const void *options, struct strings 
         return code;
     judge(ctl, &verdict, wanted);
     if (ctl->format == FORMAT_SIMPLE)
-        print_simple(&verdict, user);
+        print_simple(&verdict, user, &ctl->arena);
     else if (err_ok(write_json(&verdict, &json)))
         (void)puts((const char *)json.data);
     return verdict.allowed ? CTL_OK : CTL_ERROR;

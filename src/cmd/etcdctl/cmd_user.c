@@ -6,8 +6,7 @@
 const struct flag user_add_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true", offsetof(struct user_add_options, interactive),
      "prompt for the password; if false, read the first word on stdin"},
-    STRING_FLAG(struct user_add_options, password, "new-user-password", "",
-                "password of the new user"),
+    SECRET_FLAG(struct user_add_options, password, "new-user-password", "password of the new user"),
     BOOL_FLAG(struct user_add_options, no_password, "no-password",
               "create a user who can log in only by certificate"),
     {0},

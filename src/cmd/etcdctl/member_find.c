@@ -1,3 +1,4 @@
+#include "base/secret.h"
 #include "base/url.h"
 #include "etcdctl/member.h"
 
@@ -14,6 +15,8 @@ int member_urls_take(struct ctl *ctl, const char *text, struct member_urls *ret_
         return ctl_fail(CTL_BAD_ARGS, "member peer urls not provided");
     const struct strings urls = strings_split(text, &ctl->arena);
     char **copy = ARENA_ARRAY(&ctl->arena, char *, urls.count);
+    if (secret_is_split(bytes_str(text)))
+        return ctl_fail(CTL_ERROR, SECRET_SPLITS);
     for (unsigned i = 0; i < urls.count; i++) {
         struct url url;
         const char *why;

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/secret.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -146,6 +147,12 @@ static void put_escaped(struct line *line, struct bytes s)
 static void put_string(struct line *line, struct bytes s)
 {
     put_text(line, "\"");
+    for (struct bytes secret; !line->is_full && (secret = secret_find(s)).len;) {
+        size_t before = (size_t)(secret.data - s.data);
+        put_escaped(line, bytes_of(s.data, before));
+        put_text(line, SECRET_HIDDEN);
+        s = bytes_skip(s, before + secret.len);
+    }
     put_escaped(line, s);
     put_text(line, "\"");
 }

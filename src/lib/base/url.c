@@ -4,6 +4,7 @@
 
 #include "base/number.h"
 #include "base/percent.h"
+#include "base/secret.h"
 #include "base/space.h"
 
 #include <arpa/inet.h>
@@ -176,6 +177,10 @@ static int compare_urls(const void *a, const void *b)
 err url_list_parse(struct arena *arena, struct bytes text, struct url_list *ret_list,
                    const char **ret_reason)
 {
+    if (secret_is_split(text)) {
+        *ret_reason = SECRET_SPLITS;
+        return ERR_SYNTAX;
+    }
     size_t most = 1;
     for (size_t i = 0; i < text.len; i++)
         most += text.data[i] == ',';

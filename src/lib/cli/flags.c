@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/number.h"
+#include "base/secret.h"
 #include "base/space.h"
 #include "cli/go_flags.h"
 #include "cli/text.h"
@@ -95,7 +96,7 @@ struct strings strings_split(const char *text, struct arena *arena)
  * harm. */
 static struct strings list_split(const char *text, struct arena *arena)
 {
-    struct strings list = strings_split(text, arena);
+    struct strings list = strings_split(secret_hide(arena, text), arena);
     const char **items = ARENA_ARRAY(arena, const char *, list.count + 1);
     for (unsigned i = 0; i < list.count; i++) {
         struct bytes item = space_trim(bytes_str(list.items[i]));
@@ -210,10 +211,28 @@ static const struct flag *flag_of(struct found found)
     return &found.set->flags[found.index];
 }
 
+/* The secret flag that the value of this other flag has swallowed, or NULL. */
+static const char *find_swallowed(const struct parser *self, const struct flag *flag,
+                                  const char *text)
+{
+    for (unsigned s = 0; s < self->set_count && !flag->is_secret; s++)
+        for (unsigned i = 0; i < self->sets[s].count; i++) {
+            const struct flag *other = &self->sets[s].flags[i];
+            if (other->is_secret && secret_is_swallowed(text, other->name))
+                return other->name;
+        }
+    return NULL;
+}
+
 static err set_flag(struct parser *self, struct found found, const char *text)
 {
     const struct flag *flag = flag_of(found);
-    const char *why = NULL;
+    const char *why = NULL, *swallowed = find_swallowed(self, flag, text);
+    if (swallowed) {
+        self->why =
+            arena_printf(self->arena, "the value of --%s " SECRET_SWALLOWS, flag->name, swallowed);
+        return ERR_USAGE;
+    }
     err e = flag_set_value(found.set, found.index, text, self->arena, &why);
     if (err_ok(e)) {
         found.set->given |= (uint64_t)1 << found.index;
@@ -231,7 +250,8 @@ static err parse_long(struct parser *self, const char *arg)
     const char *name = arg + 2, *equals = strchr(name, '=');
     struct bytes text = equals ? bytes_of(name, (size_t)(equals - name)) : bytes_str(name);
     if (text.len == 0 || name[0] == '-') {
-        self->why = arena_printf(self->arena, "bad flag syntax: %s", arg);
+        self->why =
+            arena_printf(self->arena, "bad flag syntax: %s", secret_hide_value(self->arena, arg));
         return ERR_SYNTAX;
     }
     struct found found = find_long(self->sets, self->set_count, text);
@@ -243,8 +263,8 @@ static err parse_long(struct parser *self, const char *arg)
         return bool_parse(equals + 1, self->arena, &self->help, &self->why);
     }
     if (!found.set) {
-        self->why = arena_printf(self->arena, "unknown flag: --%.*s", (int)text.len,
-                                 (const char *)text.data);
+        self->why = arena_printf(self->arena, "unknown flag: --%s",
+                                 secret_hide_value(self->arena, arena_copy_str(self->arena, text)));
         return ERR_SYNTAX;
     }
     if (equals)
@@ -267,7 +287,8 @@ static err parse_short(struct parser *self, const char *arg)
             continue;
         }
         if (!found.set) {
-            self->why = arena_printf(self->arena, "unknown shorthand flag: '%c' in -%s", *at, at);
+            self->why = arena_printf(self->arena, "unknown shorthand flag: '%c' in -%s", *at,
+                                     secret_hide_value(self->arena, at));
             return ERR_SYNTAX;
         }
         if (at[1] == '=')
@@ -303,8 +324,8 @@ err flags_parse(struct flag_set *sets, unsigned set_count, struct strings args, 
         else
             e = arg[1] == '-' ? parse_long(&self, arg) : parse_short(&self, arg);
         if (!err_ok(e)) {
-            *ret_why = self.why;
-            return e;
+            *ret_why = secret_hide(arena, self.why);
+            return ERR_SYNTAX;
         }
         if (self.help)
             break;
@@ -370,7 +391,9 @@ static err go_set(void *ctx, struct bytes name, const char *value, const char **
     struct found found = go_find(self->sets, name);
     CHECK(found.set);
     err e = set_flag(self, found, value);
-    if (!err_ok(e))
+    if (err_is(e, ERR_USAGE))
+        *ret_why = self->why;
+    else if (!err_ok(e))
         *ret_why = strstr(self->why, "out of range") ? "value out of range" : "parse error";
     return e;
 }

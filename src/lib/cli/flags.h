@@ -19,7 +19,8 @@ enum flag_kind {
     FLAG_STRING,   /* const char * */
     FLAG_INT,      /* int64_t */
     FLAG_DURATION, /* int64_t, nanoseconds */
-    FLAG_STRINGS,  /* struct strings: comma list; given again it grows */
+    FLAG_STRINGS,  /* struct strings: comma list; given again it grows. Credentials in its URLs are
+                      dropped. */
 };
 
 struct strings {
@@ -34,6 +35,7 @@ struct flag {
     const char *initial;
     size_t offset;
     const char *help;
+    bool is_secret; /* no message quotes its value */
 };
 
 /* A row of a table, which ends with an empty one; the member's type is checked. */
@@ -47,6 +49,10 @@ struct flag {
     FLAG_ROW_(FLAG_BOOL, bool, s, member, name, 0, "false", help)
 #define STRING_FLAG(s, member, name, initial, help) \
     FLAG_ROW_(FLAG_STRING, const char *, s, member, name, 0, initial, help)
+#define SECRET_FLAG(s, member, name, help)                                     \
+    {                                                                          \
+        name, 0, FLAG_STRING, "", offsetof(s, member), help, .is_secret = true \
+    }
 #define INT_FLAG(s, member, name, initial, help) \
     FLAG_ROW_(FLAG_INT, int64_t, s, member, name, 0, initial, help)
 #define DURATION_FLAG(s, member, name, initial, help) \

@@ -19,6 +19,7 @@ struct go_flags {
     unsigned count;
     struct arena *arena;
     enum go_flag_kind (*kind_of)(void *ctx, struct bytes name);
+    /* Fails: ERR_USAGE if *ret_why is the whole message, because the value must not be quoted. */
     err (*set)(void *ctx, struct bytes name, const char *value, const char **ret_why);
     void *ctx;
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/number.h"
+#include "base/secret.h"
 #include "base/space.h"
 
 const struct setting settings[CONFIG_COUNT] = {
@@ -131,8 +132,8 @@ static err set_gates(struct config *self, struct bytes text, const char **ret_re
     return OK;
 }
 
-err config_set(struct config *self, enum config_setting which, struct bytes text,
-               const char **ret_reason)
+static err set_value(struct config *self, enum config_setting which, struct bytes text,
+                     const char **ret_reason)
 {
     const char *fault = config_text_fault(text);
     bool names = which == CONFIG_name || which == CONFIG_data_dir || which == CONFIG_wal_dir;
@@ -166,6 +167,34 @@ err config_set(struct config *self, enum config_setting which, struct bytes text
         return set_gates(self, text, ret_reason);
     }
     CHECK(false);
+}
+
+const char *config_find_swallowed(const char *value)
+{
+    for (enum config_setting i = 0; i < CONFIG_COUNT; i++)
+        if (settings[i].standing == STANDING_SECRET && secret_is_swallowed(value, settings[i].flag))
+            return settings[i].flag;
+    return NULL;
+}
+
+err config_set(struct config *self, enum config_setting which, struct bytes text,
+               const char **ret_reason)
+{
+    const char *flag = settings[which].flag, *why = "";
+    const char *swallowed = config_find_swallowed(arena_copy_str(&self->arena, text));
+    if (settings[which].standing == STANDING_SECRET) {
+        if (err_ok(set_value(self, which, text, &why)))
+            return OK;
+        why = arena_printf(&self->arena, "is invalid: %s", why);
+    } else if (swallowed) {
+        why = arena_printf(&self->arena, SECRET_SWALLOWS, swallowed);
+    } else if (secret_is_split(text)) {
+        why = "holds a private key, or a URL with a password; remove that";
+    } else {
+        return set_value(self, which, text, ret_reason);
+    }
+    *ret_reason = arena_printf(&self->arena, "the value of --%s %s", flag, why);
+    return ERR_USAGE;
 }
 
 void config_reset(struct config *self, enum config_setting which)

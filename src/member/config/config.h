@@ -175,3 +175,5 @@ const char *config_text_fault(struct bytes text);
 const char *config_list_text(struct arena *arena, const char *text);
 /* The list of flags, for --help. */
 void config_usage(struct buf *out);
+/* One of the program's arguments, without the value of a secret setting. */
+const char *config_shown_argument(struct config *self, char *const *argv, unsigned index);

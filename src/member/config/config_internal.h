@@ -13,7 +13,7 @@ enum setting_kind {
     KIND_STRS,
     KIND_GATES
 };
-enum setting_standing { STANDING_LIVE, STANDING_INERT };
+enum setting_standing { STANDING_LIVE, STANDING_INERT, STANDING_SECRET };
 
 struct setting {
     enum setting_kind kind;
@@ -27,9 +27,12 @@ struct setting {
 
 extern const struct setting settings[CONFIG_COUNT];
 
-/* Sets one from its text. Fails: ERR_SYNTAX, *ret_reason in etcd's words. */
+/* Sets one from its text. Fails: ERR_SYNTAX, *ret_reason in etcd's words; ERR_USAGE if the text
+ * must not be quoted, with a reason that names the flag. */
 MUST err config_set(struct config *self, enum config_setting which, struct bytes text,
                     const char **ret_reason);
+/* The flag of a secret setting that this value has swallowed (base/secret.h), or NULL. */
+const char *config_find_swallowed(const char *value);
 /* Gives it its default again. */
 void config_reset(struct config *self, enum config_setting which);
 /* Go's strconv.ParseBool. Fails: ERR_SYNTAX. */

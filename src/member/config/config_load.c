@@ -6,6 +6,7 @@
 #include "config/config_internal.h"
 
 #include "base/check.h"
+#include "base/secret.h"
 #include "cli/go_flags.h"
 
 /* Flags of early etcd versions. They are accepted and ignored, as in etcd. */
@@ -65,7 +66,7 @@ static err set_flag(void *ctx, struct bytes name, const char *value, const char 
     enum config_setting which;
     unsigned old;
     if (find_old_flag(name, &old)) {
-        config_old_collect(self, old, value, true);
+        config_old_collect(self, old, config_find_swallowed(value) ? SECRET_HIDDEN : value, true);
         return OK;
     }
     CHECK(err_ok(config_find_flag(name, &which)));
@@ -110,7 +111,8 @@ static bool take_old_variable(struct config *self, struct bytes name, const char
         if (!bytes_equal(name, bytes_str(variable_name(self, config_old_name(i)))))
             continue;
         if (value[0])
-            config_old_collect(self, i, value, false);
+            config_old_collect(self, i, config_find_swallowed(value) ? SECRET_HIDDEN : value,
+                               false);
         return true;
     }
     return false;
@@ -126,6 +128,34 @@ static void report_overruled(struct config *self, enum config_setting which, con
         idle_guards_add(&self->idle_guards, reason);
     else
         config_notice(self, "a setting has no effect", "error", reason);
+}
+
+static enum config_outcome take_value(struct config *self, enum config_setting which,
+                                      const char *variable, const char *value,
+                                      const char **ret_reason)
+{
+    const char *why = "";
+    err e = config_set(self, which, bytes_str(value), &why);
+    if (err_is(e, ERR_USAGE)) {
+        *ret_reason = arena_printf(&self->arena, "invalid value for %s: %s", variable, why);
+        return CONFIG_REFUSED;
+    }
+    /* A password may hold "#", and so may the credentials of a URL. */
+    const char *shown = secret_hide(&self->arena, value);
+    const char *remark =
+        settings[which].standing == STANDING_SECRET ? NULL : config_find_remark(shown);
+    if (remark)
+        why = arena_printf(&self->arena,
+                           "nothing may follow a value; put the remark \"%s\" on a line of its "
+                           "own that begins with #",
+                           remark);
+    if (remark || e.code) {
+        *ret_reason =
+            arena_printf(&self->arena, "invalid value \"%s\" for %s: %s", shown, variable, why);
+        return CONFIG_REFUSED;
+    }
+    self->is_set[which] = true;
+    return CONFIG_GO;
 }
 
 /* One ETCD_ variable of the environment. */
@@ -158,20 +188,7 @@ static enum config_outcome take_variable(struct config *self, const char *pair,
             report_overruled(self, (enum config_setting)i, variable);
             return CONFIG_GO;
         }
-        const char *why = "";
-        const char *remark = config_find_remark(equals + 1);
-        if (remark)
-            why = arena_printf(&self->arena,
-                               "nothing may follow a value; put the remark \"%s\" on a line of its "
-                               "own that begins with #",
-                               remark);
-        if (remark || config_set(self, (enum config_setting)i, bytes_str(equals + 1), &why).code) {
-            *ret_reason = arena_printf(&self->arena, "invalid value \"%s\" for %s: %s", equals + 1,
-                                       variable, why);
-            return CONFIG_REFUSED;
-        }
-        self->is_set[i] = true;
-        return CONFIG_GO;
+        return take_value(self, (enum config_setting)i, variable, equals + 1, ret_reason);
     }
     if (!take_old_variable(self, name, equals + 1) &&
         !bytes_equal(name, BYTES_LIT("ETCD_VERIFY")) &&
@@ -269,6 +286,34 @@ enum config_outcome config_load_file(struct config *self, const char *path,
     return CONFIG_GO;
 }
 
+static bool is_secret_flag(const char *word)
+{
+    enum config_setting which;
+    return word[0] == '-' && err_ok(config_find_flag(go_flag_name(word), &which)) &&
+           settings[which].standing == STANDING_SECRET;
+}
+
+/* Whether the argument is the value of a secret flag, as a word of its own. */
+static bool is_secret_value(char *const *argv, unsigned index)
+{
+    return index > 0 && is_secret_flag(argv[index - 1]) && !strchr(argv[index - 1], '=');
+}
+
+static bool follows_secret(char *const *argv, unsigned index)
+{
+    return index > 0 && (is_secret_flag(argv[index - 1]) || is_secret_value(argv, index - 1));
+}
+
+const char *config_shown_argument(struct config *self, char *const *argv, unsigned index)
+{
+    const char *word = argv[index];
+    if (is_secret_value(argv, index))
+        return SECRET_HIDDEN;
+    return is_secret_flag(word) || config_find_swallowed(word)
+               ? secret_hide_value(&self->arena, word)
+               : word;
+}
+
 enum config_outcome config_read_flags(struct config *self, int argc, char *const *argv,
                                       const char **ret_reason)
 {
@@ -286,7 +331,11 @@ enum config_outcome config_read_flags(struct config *self, int argc, char *const
     if (flags.help)
         return CONFIG_HELP;
     if (flags.at < flags.count) {
-        *ret_reason = arena_printf(&self->arena, "\"%s\" is not a valid flag", argv[flags.at]);
+        /* It may be the second word of a password that lacks its quotes. */
+        *ret_reason = arena_printf(&self->arena, "\"%s\" is not a valid flag",
+                                   follows_secret(argv, flags.at)
+                                       ? SECRET_HIDDEN
+                                       : secret_hide_value(&self->arena, argv[flags.at]));
         return CONFIG_REFUSED;
     }
     return CONFIG_GO;

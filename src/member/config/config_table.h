@@ -5,7 +5,8 @@
  * Facts (names, types, defaults, keys) are those of etcd 3.7.
  *
  * Standing: LIVE has its effect. INERT is accepted and needs nothing here: it tunes a part that
- * this server does not have (a B+tree file, Go's runtime). */
+ * this server does not have (a B+tree file, Go's runtime). SECRET is live, and no message
+ * quotes its value. */
 
 /* member */
 X(STR, name, "name", "default", NULL, LIVE, "member name")
@@ -113,8 +114,8 @@ X(STR, discovery_cacert, "discovery-cacert", "", "discovery-config.client.secure
   "CA file to verify the discovery service")
 X(STR, discovery_user, "discovery-user", "", "discovery-config.client.auth.username", LIVE,
   "user at the discovery service")
-X(STR, discovery_password, "discovery-password", "", "discovery-config.client.auth.password", LIVE,
-  "password of discovery-user")
+X(STR, discovery_password, "discovery-password", "", "discovery-config.client.auth.password",
+  SECRET, "password of discovery-user")
 X(STR, discovery_fallback, "discovery-fallback", "exit", "-", INERT,
   "what follows a failed discovery: exit")
 X(BOOL, strict_reconfig_check, "strict-reconfig-check", "true", NULL, LIVE,

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/secret.h"
 #include "state/ids.h"
 #include "wire/utf8.h"
 
@@ -261,8 +262,11 @@ void supervisor_exiting(const char *problem, const char *reason, const char *rem
         return;
     if (!self)
         open_socket(&early, 0);
-    (void)snprintf(status, sizeof(status), "exited: %.620s%s%.350s [%.30s]", reason,
-                   remedy ? "; " : "", remedy ?: "", problem);
+    AUTO(arena_done) struct arena arena; /* unlike the journal, the status is open to every user */
+    arena_init(&arena, SUPERVISOR_STATUS_MAX);
+    (void)snprintf(status, sizeof(status), "exited: %.620s%s%.350s [%.30s]",
+                   secret_hide(&arena, reason), remedy ? "; " : "",
+                   secret_hide(&arena, remedy ?: ""), problem);
     (void)send_status(self ?: &early, status);
     if (early.fd >= 0)
         (void)close(early.fd);

@@ -1,5 +1,6 @@
 #include "doctor/findings.h"
 
+#include "base/secret.h"
 #include "wire/json.h"
 #include "wire/utf8.h"
 
@@ -40,7 +41,7 @@ const char *findings_tame(struct arena *arena, const char *text)
 {
     char out[TEXT_BYTES_MAX + 4];
     size_t len = 0;
-    struct bytes rest = bytes_str(text ? text : "");
+    struct bytes rest = bytes_str(secret_hide(arena, text ? text : ""));
     while (rest.len && len < TEXT_BYTES_MAX) {
         uint32_t rune;
         unsigned step = utf8_next(rest, &rune);
@@ -81,7 +82,8 @@ void findings_add(struct findings *self, struct finding finding)
     finding.text = findings_tame(self->arena, finding.text);
     finding.remedy = findings_tame(self->arena, finding.remedy);
     if (finding.values)
-        finding.values = arena_copy_str(self->arena, bytes_str(finding.values));
+        finding.values =
+            arena_copy_str(self->arena, bytes_str(secret_hide(self->arena, finding.values)));
     if (is_known(self, &finding))
         return;
     self->items[self->count] = ARENA_NEW(self->arena, struct finding);

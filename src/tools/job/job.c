@@ -1,5 +1,7 @@
 #include "job/job.h"
 
+#include "base/secret.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +12,7 @@ int job_say(int result, const char *format, ...)
     va_start(args, format);
     fflush(stdout);
     fputs("etcd-backup: ", stderr);
-    vfprintf(stderr, format, args);
+    secret_print(stderr, format, args);
     fputc('\n', stderr);
     va_end(args);
     return result;
