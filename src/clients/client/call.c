@@ -245,8 +245,9 @@ bool call_serve(struct client_call *self, uint64_t now_ms)
     if (login_holds_back(&self->client->login, self))
         return true;
     struct endpoint_conn *conn = client_pick(self->client, self->request.endpoint);
-    if (!conn && client_is_refused(self->client, self->request.endpoint)) {
-        call_end(self, GRPC_UNAVAILABLE, true, BYTES_LIT("TLS handshake failed"));
+    const char *refusal = conn ? NULL : client_refusal(self->client, self->request.endpoint);
+    if (refusal) {
+        call_end(self, GRPC_UNAVAILABLE, true, bytes_str(refusal));
         return true;
     }
     return conn && attempt(self, conn, now_ms);

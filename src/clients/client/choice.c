@@ -39,13 +39,19 @@ const struct endpoint_conn *client_failed_conn(const struct client *self, int en
     return self->conns[0];
 }
 
-bool client_is_refused(const struct client *self, int endpoint)
+const char *client_refusal(const struct client *self, int endpoint)
 {
+    const char *refusal = NULL;
     for (unsigned i = 0; i < self->conn_count; i++) {
         const struct endpoint_conn *conn = self->conns[i];
-        bool counts = endpoint == CLIENT_ANY_ENDPOINT ? !conn->bad : i == (unsigned)endpoint;
-        if (counts && (conn->was_ever_up || !err_is(conn->failed, ERR_MISMATCH)))
-            return false;
+        if (endpoint != CLIENT_ANY_ENDPOINT && i != (unsigned)endpoint)
+            continue;
+        if (conn->is_barred)
+            refusal = refusal ?: conn->failure;
+        else if (self->fail_if_refused && !conn->was_ever_up && err_is(conn->failed, ERR_MISMATCH))
+            refusal = "TLS handshake failed";
+        else if (!conn->bad)
+            return NULL;
     }
-    return self->fail_if_refused;
+    return refusal;
 }

@@ -256,8 +256,7 @@ static err endpoints_parse(const struct client_config *config, struct endpoint *
     unsigned good = 0;
     for (unsigned i = 0; i < config->endpoint_count; i++) {
         bad[i] = !err_ok(endpoint_parse(bytes_str(config->endpoints[i]), &endpoints[i]));
-        if (!endpoints[i].plain && !endpoints[0].plain && (config->tls || endpoints[0].tls))
-            endpoints[i].tls = true;
+        endpoints[i].tls = endpoint_uses_tls(&endpoints[i], &endpoints[0], config->tls != NULL);
         good += !bad[i];
     }
     return good ? OK : ERR_SYNTAX;
@@ -301,6 +300,9 @@ err client_new(struct io_loop *loop, const struct client_config *config, struct 
         self->conn_count = count;
         client_begin(self, loop, config);
         links_init(self, endpoints, bad);
+        for (unsigned i = 0; config->bars && i < count; i++)
+            if (config->bars[i])
+                endpoint_conn_bar(self->conns[i], config->bars[i]);
         hub_touch(&self->hub);
         *ret_client = TAKE(self);
     }

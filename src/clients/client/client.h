@@ -51,6 +51,9 @@ struct tls_context; /* tls/context.h */
 struct client_config {
     const char *const *endpoints;
     unsigned endpoint_count;
+    /* NULL, or for each endpoint NULL or the reason why it is never connected. A call that only
+     * such endpoints could serve fails at once with that text. */
+    const char *const *bars;
     const char *user, *password; /* if either is NULL or empty, the client does not log in */
     const char *token;           /* unless NULL or empty: sent with each call in place of a login */
     const char *user_agent;      /* NULL: none */

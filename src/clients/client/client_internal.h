@@ -67,8 +67,8 @@ void call_move_if_better(struct client_call *self);
 struct endpoint_conn *client_pick(struct client *self, int endpoint);
 /* The connection whose `failure` tells best why nothing is connected. */
 const struct endpoint_conn *client_failed_conn(const struct client *self, int endpoint);
-/* Whether calls to the endpoint are to fail at once, by client_config.fail_if_refused. */
-bool client_is_refused(const struct client *self, int endpoint);
+/* Why calls to the endpoint fail at once, by client_config's bars and fail_if_refused; or NULL. */
+const char *client_refusal(const struct client *self, int endpoint);
 
 /* The settings with their defaults filled in; without the user agent. */
 struct endpoint_conn_config client_conn_config_of(const struct client_config *config);

@@ -28,3 +28,11 @@ struct endpoint {
  * *ret_endpoint is filled with its text even then. */
 MUST err endpoint_parse(struct bytes text, struct endpoint *ret_endpoint);
 void endpoint_done(struct endpoint *self);
+
+/* An endpoint without a scheme follows the first of its list, and then the client's TLS settings.
+ */
+static inline bool endpoint_uses_tls(const struct endpoint *self, const struct endpoint *first,
+                                     bool has_tls_settings)
+{
+    return self->tls || (!self->plain && !first->plain && (has_tls_settings || first->tls));
+}

@@ -325,6 +325,12 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
     list_push(&hub->conns, &self->hub_node);
 }
 
+void endpoint_conn_bar(struct endpoint_conn *self, const char *reason)
+{
+    self->bad = self->is_barred = true;
+    (void)snprintf(self->failure, sizeof(self->failure), "%s", reason);
+}
+
 void endpoint_conn_init_successor(struct endpoint_conn *self, const struct endpoint_conn *old)
 {
     struct endpoint endpoint;

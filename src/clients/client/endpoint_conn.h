@@ -51,7 +51,8 @@ struct endpoint_conn {
     struct endpoint endpoint;
     unsigned number;       /* of the endpoint in its hub, from 0 on; a successor keeps it */
     struct tunnel *tunnel; /* NULL: no proxy lies between */
-    bool bad;              /* its endpoint cannot be understood: never connected */
+    bool bad;              /* its endpoint cannot be understood, or is barred: never connected */
+    bool is_barred;
     enum endpoint_conn_state state;
     struct io_socket socket;
     struct rpc_client *rpc; /* from GREETING on */
@@ -72,6 +73,8 @@ struct endpoint_conn {
 void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
                         const struct endpoint_conn_config *config, struct endpoint *endpoint,
                         bool bad);
+/* After endpoint_conn_init: it is never connected, and its failure is this reason. */
+void endpoint_conn_bar(struct endpoint_conn *self, const char *reason);
 /* An idle connection to the same endpoint, which knows what `old` has learnt about it. */
 void endpoint_conn_init_successor(struct endpoint_conn *self, const struct endpoint_conn *old);
 /* Open calls end Unavailable, fetches with ERR_CLOSED. Not from an event of rpc. */

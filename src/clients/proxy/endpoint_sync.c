@@ -1,21 +1,24 @@
 #include "proxy/endpoint_sync.h"
 
 #include "base/log.h"
+#include "client/follow.h"
 #include "etcdserverpb.pb-c.h"
 
 #define ENDPOINTS_MAX 256
 
 static void take_members(struct proxy_context *proxy, const Etcdserverpb__MemberListResponse *list)
 {
+    const struct client_config *named = &proxy->config.members;
     const char *urls[ENDPOINTS_MAX + 1] = {0};
     unsigned count = 0;
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         for (size_t j = 0; j < member->n_clienturls && count < ENDPOINTS_MAX; j++) {
             const char *url = member->clienturls[j];
-            /* Clients' tokens must not go in the clear because a member has a plain port too. */
-            bool secure = strncmp(url, "https:", 6) == 0 || strncmp(url, "unixs:", 6) == 0;
-            if (!member->islearner && secure == (proxy->config.members.tls != NULL))
+            /* A proxy that was not set up for TLS could not verify a secure URL. */
+            bool is_secure = client_uses_tls(&(struct client_config){&url, 1});
+            if (!member->islearner && client_may_follow(named, url) &&
+                (!is_secure || named->tls || client_uses_tls(named)))
                 urls[count++] = url;
         }
     }

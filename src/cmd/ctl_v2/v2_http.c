@@ -1,6 +1,8 @@
 #include "ctl_v2/v2.h"
 
 #include "base/clock.h"
+#include "base/secret.h"
+#include "client/follow.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -18,7 +20,7 @@ int v2_error(int code, const char *format, ...)
     (void)fflush(stdout);
     va_start(args, format);
     (void)fputs("Error:  ", stderr);
-    (void)vfprintf(stderr, format, args);
+    secret_print(stderr, format, args);
     (void)fputc('\n', stderr);
     va_end(args);
     return code;
@@ -241,9 +243,13 @@ int v2_sync(struct v2 *self)
     }
     /* Those that were given and are advertised come first: they are known to answer from here. */
     const char **urls = ARENA_ARRAY(self->arena, const char *, room);
+    const struct client_config named = {self->endpoints.items, self->endpoints.count};
     for (unsigned i = 0; i < members.count; i++)
         for (unsigned u = 0; u < members.items[i].client_urls.count; u++)
-            urls[count++] = members.items[i].client_urls.items[u];
+            if (client_may_follow(&named, members.items[i].client_urls.items[u]))
+                urls[count++] = members.items[i].client_urls.items[u];
+    if (count == 0)
+        goto told;
     const char *answered = self->endpoints.items[self->pinned];
     self->endpoints = (struct strings){urls, count};
     self->pinned = 0;

@@ -4,6 +4,7 @@
  *                        └─ Unimplemented (etcd) ─> MemberList, and its metrics at the end
  *
  * Status has the short deadline of a dial, so that a dead endpoint costs little. */
+#include "client/follow.h"
 #include "etcdctl/cluster.h"
 
 #include "base/check.h"
@@ -217,35 +218,28 @@ static Doctorpb__Link *find_link(const struct doctor *self, const char *url)
     return NULL;
 }
 
-static bool is_secure(const char *url)
-{
-    return bytes_has_prefix(bytes_str(url), BYTES_LIT("https://")) ||
-           bytes_has_prefix(bytes_str(url), BYTES_LIT("unixs://"));
-}
-
-/* A password that was meant for TLS must not follow the list to a plain URL. And "localhost" in the
- * list is this host only if the whole cluster is here. */
-static bool may_follow(const struct doctor *self, const Doctorpb__Member *member, const char *url)
+/* "localhost" in the list is this host only if the whole cluster is here. */
+static bool leads_to(const struct doctor *self, const Doctorpb__Member *member, const char *url)
 {
     struct ctl *ctl = self->ctl;
     const char *first = ctl->options.endpoints.items[0];
     if (!strstr(first, "://"))
-        first = arena_printf(&ctl->arena, "%s://%s", ctl->tls ? "https" : "http", first);
-    if (is_secure(first) && !is_secure(url))
-        return false;
+        first = arena_printf(&ctl->arena, "http://%s", first);
     return chart_url_scope(url) == CHART_SCOPE_NETWORK ||
            (chart_url_scope(first) != CHART_SCOPE_NETWORK &&
             !chart_urls_leave_host(member->peer_urls, member->n_peer_urls));
 }
 
+/* A client certificate is a login too, and a plain URL would not see it. */
 static void follow_list(struct doctor *self, const Doctorpb__Chart *list)
 {
+    const struct client_config named = ctl_named(self->ctl);
     for (size_t m = 0; m < list->n_members; m++) {
         const Doctorpb__Member *member = list->members[m];
         for (size_t i = 0; i < member->n_client_urls && i < CHART_DIALS_MAX; i++) {
             char *url = member->client_urls[i];
             Doctorpb__Link *link = find_link(self, url);
-            if (!link && !may_follow(self, member, url))
+            if (!link && !(client_may_follow(&named, url) && leads_to(self, member, url)))
                 continue;
             link = link ? link : add_link(self, url);
             link->url = url;

@@ -10,6 +10,7 @@
 #include "client/watch.h"
 
 #include "base/check.h"
+#include "base/secret.h"
 #include "etcdctl/concurrency.h"
 #include "etcdctl/kv.h"
 #include "etcdctl/print.h"
@@ -32,8 +33,8 @@ const struct flag mirror_flags[] = {
     STRING_FLAG(O, cacert, "dest-cacert", "", "CA file to verify the destination's certificate"),
     {"dest-insecure-transport", 0, FLAG_BOOL, "true", offsetof(O, insecure_transport),
      "if false, a destination without a scheme uses TLS"},
-    STRING_FLAG(O, user, "dest-user", "", "name[:password] to log in to the destination with"),
-    STRING_FLAG(O, password, "dest-password", "", "password for the destination"),
+    SECRET_FLAG(O, user, "dest-user", "name[:password] to log in to the destination with"),
+    SECRET_FLAG(O, password, "dest-password", "password for the destination"),
     {0},
 };
 #undef O
@@ -310,7 +311,9 @@ int command_run_mirror(struct ctl *ctl, const void *opaque, struct strings args)
         ""; /* the source's credentials never go to the destination */
     self.dest.options.user_taken = false;
     ctl_user_take(&self.dest, "Destination Password: ");
-    code = ctl_connect(&self.dest, strings_split(args.items[0], &ctl->arena));
+    self.dest.options.endpoints =
+        strings_split(secret_hide(&ctl->arena, args.items[0]), &ctl->arena);
+    code = ctl_connect(&self.dest, self.dest.options.endpoints);
     io_timer_init(&self.timer, on_period, &self);
     io_loop_timer_after(ctl->loop, &self.timer, TELL_PERIOD_MS);
     if (!code && revision <= 0)

@@ -10,6 +10,18 @@ const struct flag endpoint_flags[] = {
     {0},
 };
 
+unsigned endpoint_urls_of(const struct ctl *ctl, const Etcdserverpb__Member *member,
+                          const char **ret_urls)
+{
+    unsigned count = 0;
+    for (size_t i = 0; i < member->n_clienturls; i++)
+        if (ctl_may_follow(ctl, member->clienturls[i]))
+            ret_urls[count++] = member->clienturls[i];
+    if (count == 0 && member->n_clienturls)
+        ret_urls[count++] = member->clienturls[0];
+    return count;
+}
+
 static int cluster_endpoints(struct ctl *ctl, struct strings *ret_endpoints)
 {
     Etcdserverpb__MemberListRequest message = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
@@ -36,8 +48,7 @@ static int cluster_endpoints(struct ctl *ctl, struct strings *ret_endpoints)
         room += list->members[i]->n_clienturls;
     const char **urls = ARENA_ARRAY(&ctl->arena, const char *, room);
     for (size_t i = 0; i < list->n_members; i++)
-        for (size_t u = 0; u < list->members[i]->n_clienturls; u++)
-            urls[count++] = list->members[i]->clienturls[u];
+        count += endpoint_urls_of(ctl, list->members[i], urls + count);
     *ret_endpoints = (struct strings){urls, count};
     return CTL_OK;
 }
@@ -56,8 +67,13 @@ int endpoint_round_begin(struct ctl *ctl, const struct endpoint_options *options
 {
     struct strings endpoints = {0};
     int code = endpoint_list(ctl, options, &endpoints);
-    if (!code)
-        code = ctl_connect(ctl, endpoints);
+    return code ? code : endpoint_round_begin_at(ctl, endpoints, ret_round);
+}
+
+int endpoint_round_begin_at(struct ctl *ctl, struct strings endpoints,
+                            struct endpoint_round *ret_round)
+{
+    int code = ctl_connect(ctl, endpoints);
     if (code)
         return code;
     *ret_round = (struct endpoint_round){

@@ -24,6 +24,10 @@ struct endpoint_round {
     unsigned left;
 };
 
+/* The member's client URLs that ctl_may_follow allows, and their count. If it allows none, the
+ * first one stands for the member, and a call there fails with the reason. */
+unsigned endpoint_urls_of(const struct ctl *ctl, const Etcdserverpb__Member *member,
+                          const char **ret_urls);
 /* --endpoints, or with --cluster all that the cluster's members advertise. Returns an exit code; it
  * has said its error. */
 int endpoint_list(struct ctl *ctl, const struct endpoint_options *options,
@@ -32,6 +36,9 @@ int endpoint_list(struct ctl *ctl, const struct endpoint_options *options,
  * it has said its error. */
 int endpoint_round_begin(struct ctl *ctl, const struct endpoint_options *options,
                          struct endpoint_round *ret_round);
+/* The same with these endpoints. */
+int endpoint_round_begin_at(struct ctl *ctl, struct strings endpoints,
+                            struct endpoint_round *ret_round);
 /* Asks one endpoint; done is called with the answer's result. */
 void endpoint_ask(struct endpoint_answer *answer, const struct client_method *method,
                   const ProtobufCMessage *message,

@@ -6,12 +6,11 @@
 #include "etcdctl/member.h"
 
 /* A second client on ctl's loop. It borrows the token, because a learner refuses logins. */
-static struct ctl beside(const struct ctl *ctl, struct strings urls)
+static struct ctl beside(const struct ctl *ctl)
 {
     struct ctl other = {.options = ctl->options, .loop = ctl->loop, .tls = ctl->tls};
     const char *token = client_token(ctl->client);
     arena_init(&other.arena, 4096);
-    other.options.endpoints = urls;
     other.options.user = other.options.password = "";
     other.options.auth_jwt_token = arena_copy_str(&other.arena, bytes_str(token ? token : ""));
     return other;
@@ -61,17 +60,15 @@ struct member_status *member_ask_status(struct ctl *ctl, const Etcdserverpb__Mem
     size_t *owners = ARENA_ARRAY(arena, size_t, most);
     unsigned url_count = 0;
     for (size_t i = 0; i < count; i++) {
-        for (size_t u = 0; u < members[i]->n_clienturls; u++) {
-            owners[url_count] = i;
-            urls[url_count++] = members[i]->clienturls[u];
-        }
+        for (unsigned left = endpoint_urls_of(ctl, members[i], urls + url_count); left; left--)
+            owners[url_count++] = i;
     }
-    AUTO(beside_done) struct ctl other = beside(ctl, (struct strings){urls, url_count});
+    AUTO(beside_done) struct ctl other = beside(ctl);
     struct endpoint_round round;
     other.options.command_timeout_ns = ctl->options.dial_timeout_ns > 0
                                            ? ctl->options.dial_timeout_ns
                                            : ctl->options.command_timeout_ns;
-    if (!url_count || endpoint_round_begin(&other, &(struct endpoint_options){0}, &round))
+    if (!url_count || endpoint_round_begin_at(&other, (struct strings){urls, url_count}, &round))
         return statuses;
     endpoint_ask_all_quietly(&round, &client_maintenance_status, &request.base);
     for (unsigned i = 0; i < round.count; i++) {
@@ -86,8 +83,8 @@ struct member_status *member_ask_status(struct ctl *ctl, const Etcdserverpb__Mem
 struct client_result member_call_at(struct ctl *ctl, const char *url,
                                     const struct client_request *request)
 {
-    AUTO(beside_done) struct ctl other = beside(ctl, (struct strings){&url, 1});
-    if (ctl_connect(&other, other.options.endpoints))
+    AUTO(beside_done) struct ctl other = beside(ctl);
+    if (ctl_connect(&other, (struct strings){&url, 1}))
         return (struct client_result){.status = GRPC_UNAVAILABLE, .local = true};
     return client_call_wait(other.client, request);
 }

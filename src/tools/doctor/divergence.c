@@ -154,10 +154,15 @@ void divergence_check(struct host *host)
     const Doctorpb__Chart *list = host->expected;
     if (!host->takes_over || list->n_members < 2)
         return;
+    const struct url_list *own = &host->config.advertise_client_urls;
+    const char **urls = ARENA_ARRAY(&host->arena, const char *, own->count);
+    for (size_t i = 0; i < own->count; i++)
+        urls[i] = own->items[i].text;
+    const struct client_config named = {urls, (unsigned)own->count};
     for (size_t i = 0; i < list->n_members && i < MEMBERS_MAX; i++)
         if (list->members[i]->name[0]) /* else it has never been started */
             witness_init(&self.witnesses[self.count++], list->members[i], host->tls.dialer.tls,
-                         &host->arena);
+                         &named, &host->arena);
     compare(&self, "member list", ROUNDS, ask_members);
     compare(&self, "revision of users", ROUNDS, ask_users);
     compare(&self, "revision of keys", ROUNDS, ask_revisions);

@@ -1,7 +1,7 @@
 #include "doctor/witness.h"
 
 #include "bolt/reader.h"
-#include "client/client.h"
+#include "client/follow.h"
 #include "client/metrics_page.h"
 #include "etcdserverpb.pb-c.h"
 #include "peer/auth_report.h"
@@ -18,6 +18,7 @@
 #define USER_AGENT             "coracle-doctor"
 
 #define REMEDY_ROOT "Set ETCDCTL_USER=root:PASSWORD for this check."
+#define REMEDY_URL  "Let it advertise an https client URL; the password is sent to no plain one."
 #define REMEDY_TLS  "Set ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY for this check."
 
 #define TEXT(...) arena_printf(self->arena, __VA_ARGS__)
@@ -64,11 +65,12 @@ static bool get(struct witness *self, const char *url, const char *path, const c
 }
 
 void witness_init(struct witness *self, const Doctorpb__Member *member, struct tls_context *tls,
-                  struct arena *arena)
+                  const struct client_config *named, struct arena *arena)
 {
     struct client_page page = {0};
     struct peer_fetch_result told = {0};
-    *self = (struct witness){member, tls, .arena = arena, .failure = "it has no peer URL"};
+    *self = (struct witness){member, tls, .named = named, .arena = arena,
+                             .failure = "it has no peer URL"};
     for (size_t i = 0; i < member->n_peer_urls && !self->url; i++)
         if (get(self, member->peer_urls[i], "/version", NULL, &page))
             self->url = member->peer_urls[i];
@@ -106,9 +108,16 @@ static err open_client(struct witness *self)
         password = colon + 1;
     }
     /* The peer port serves gRPC too, but not with TLS. */
-    const char *url = strncmp(self->url, "https:", 6) == 0 ? self->client_url : self->url;
+    bool is_peer_port_fit =
+        strncmp(self->url, "https:", 6) != 0 &&
+        (!password || !self->client_url || client_may_follow(self->named, self->url));
+    const char *url = is_peer_port_fit ? self->url : self->client_url;
     if (!url)
         return ERR_UNREACHABLE;
+    if (password && !client_may_follow(self->named, url)) {
+        password = NULL;
+        self->keeps_password = true;
+    }
     const struct client_config config = {.endpoints = &url,
                                          .endpoint_count = 1,
                                          .user = user,
@@ -131,7 +140,7 @@ static bool call(struct witness *self, struct client_request request, const void
     struct client_result result = client_call_wait(self->client, &request);
     if (result.status == GRPC_PERMISSION_DENIED ||
         (result.text.len && memmem(result.text.data, result.text.len, "user", 4)))
-        self->remedy = REMEDY_ROOT;
+        self->remedy = self->keeps_password ? REMEDY_URL : REMEDY_ROOT;
     if (result.status != GRPC_OK)
         return fail(self, arena_copy_str(self->arena, result.text));
     *ret_response = result.response;

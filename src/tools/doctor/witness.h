@@ -8,13 +8,16 @@
  * Thread: the main one; each call blocks.  Owns: its client and client_tls. */
 #pragma once
 
+#include "client/client.h"
 #include "peer/chart.h"
 #include "peer/peers.h"
 
 struct witness {
     const Doctorpb__Member *member;
     struct tls_context *tls;
-    struct tls_context *client_tls; /* NULL: client ports are tried with the peer's */
+    struct tls_context *client_tls;    /* NULL: client ports are tried with the peer's */
+    const struct client_config *named; /* this host's client URLs, for client/follow.h */
+    bool keeps_password;               /* the member has no URL that may get it */
     struct arena *arena;
     const char *url;                    /* the peer URL that has answered */
     const char *client_url;             /* likewise, after witness_auth_revision; may be NULL */
@@ -30,7 +33,7 @@ struct witness {
 
 /* The arguments are borrowed; tls may be NULL. */
 void witness_init(struct witness *self, const Doctorpb__Member *member, struct tls_context *tls,
-                  struct arena *arena);
+                  const struct client_config *named, struct arena *arena);
 void witness_done(struct witness *self);
 
 /* Each returns NULL or false if there is no answer. */

@@ -3,8 +3,10 @@
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/etcd_version.h"
+#include "base/secret.h"
 #include "base/units.h"
 #include "cli/version.h"
+#include "client/follow.h"
 #include "tool/prompt.h"
 #include "tool/srv_endpoints.h"
 #include "tool/tool_log.h"
@@ -45,12 +47,10 @@ const struct flag ctl_flags[] = {
     STRING_FLAG(O, cert, "cert", "", "client certificate file"),
     STRING_FLAG(O, key, "key", "", "private key file of the client certificate"),
     STRING_FLAG(O, cacert, "cacert", "", "CA file to verify the servers' certificates"),
-    STRING_FLAG(O, auth_jwt_token, "auth-jwt-token", "",
+    SECRET_FLAG(O, auth_jwt_token, "auth-jwt-token",
                 "token to send in place of a user and a password"),
-    STRING_FLAG(O, user, "user", "",
-                "name[:password] to log in with; prompts for a missing password"),
-    STRING_FLAG(O, password, "password", "",
-                "password to log in with; --user is then the whole name"),
+    SECRET_FLAG(O, user, "user", "name[:password] to log in with; prompts for a missing password"),
+    SECRET_FLAG(O, password, "password", "password to log in with; --user is then the whole name"),
     {"discovery-srv", 'd', FLAG_STRING, "", offsetof(O, discovery_srv),
      "DNS domain whose SRV records name the endpoints"},
     STRING_FLAG(O, discovery_srv_name, "discovery-srv-name", "", "suffix of the SRV service names"),
@@ -65,7 +65,7 @@ int ctl_fail(int code, const char *format, ...)
     va_list args;
     va_start(args, format);
     (void)fputs("Error: ", stderr);
-    (void)vfprintf(stderr, format, args);
+    secret_print(stderr, format, args);
     (void)fputc('\n', stderr);
     va_end(args);
     return code;
@@ -276,6 +276,37 @@ int ctl_tls(struct ctl *self)
     return ctl_fail(CTL_BAD_ARGS, "%s", refusal.reason.text);
 }
 
+struct client_config ctl_named(const struct ctl *self)
+{
+    const struct strings named = self->options.endpoints;
+    return (struct client_config){
+        .endpoints = named.items, .endpoint_count = named.count, .tls = self->tls};
+}
+
+bool ctl_may_follow(const struct ctl *self, const char *url)
+{
+    const struct ctl_options *o = &self->options;
+    const struct client_config named = ctl_named(self);
+    return (!o->user[0] && !o->auth_jwt_token[0]) || client_may_follow(&named, url);
+}
+
+static const char **bars_of(struct ctl *self, struct strings endpoints)
+{
+    const char **bars = ARENA_ARRAY(&self->arena, const char *, endpoints.count);
+    for (unsigned i = 0; i < endpoints.count; i++) {
+        const char *url = endpoints.items[i];
+        bool is_named = false;
+        for (unsigned j = 0; j < self->options.endpoints.count; j++)
+            is_named |= strcmp(self->options.endpoints.items[j], url) == 0;
+        if (!is_named && !ctl_may_follow(self, url))
+            bars[i] = arena_printf(&self->arena,
+                                   "%s would get the password or token without TLS; to ask it all "
+                                   "the same, add it to --endpoints",
+                                   url);
+    }
+    return bars;
+}
+
 int ctl_connect(struct ctl *self, struct strings endpoints)
 {
     if (ctl_tls(self))
@@ -285,6 +316,7 @@ int ctl_connect(struct ctl *self, struct strings endpoints)
     const struct client_config config = {
         .endpoints = endpoints.items,
         .endpoint_count = endpoints.count,
+        .bars = bars_of(self, endpoints),
         .tls = self->tls,
         .use_proxy = true,
         .fail_if_refused = true,

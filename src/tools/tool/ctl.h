@@ -69,7 +69,13 @@ int ctl_format_take(struct ctl *self);
 void ctl_user_take(struct ctl *self, const char *prompt);
 /* Reads the files that the TLS options name, once. Returns an exit code. */
 int ctl_tls(struct ctl *self);
-/* Makes the client, of these endpoints. Connects nothing yet. */
+/* After ctl_tls: the operator's own endpoints, for client/follow.h. */
+struct client_config ctl_named(const struct ctl *self);
+/* After ctl_tls: whether a URL that the cluster has named may be asked. With a password or a token,
+ * client/follow.h decides. */
+bool ctl_may_follow(const struct ctl *self, const char *url);
+/* Makes the client, of these endpoints. Connects nothing yet. Calls to an endpoint that
+ * ctl_may_follow forbids fail with the reason. */
 int ctl_connect(struct ctl *self, struct strings endpoints);
 /* What the process ends with need not wait for a name server: then nothing is given back. */
 void ctl_done(struct ctl *self);
