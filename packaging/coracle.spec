@@ -100,4 +100,5 @@ rm -rf %{state}
 %dir /etc/etcd
 %config(noreplace) /etc/etcd/etcd.conf
 %config(noreplace) /etc/etcd/backup.conf
+%config(noreplace) %attr(600, root, root) /etc/etcd/backup.secrets
 %attr(700, etcd, etcd) %dir /var/lib/etcd

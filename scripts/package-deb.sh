@@ -38,7 +38,7 @@ mkdir -p "$tree/DEBIAN" "$tree/usr/share/coracle"
 script hand-back "$tree/usr/share/coracle"
 install -m 644 packaging/deb/*.conf "$tree/usr/share/coracle"
 # No conffiles: dpkg would stop at a prompt whenever a release changes one that the operator has edited.
-mv "$tree"/etc/etcd/*.conf "$tree/usr/share/coracle"
+mv "$tree"/etc/etcd/* "$tree/usr/share/coracle"
 
 # Debian's etcd stays installed beside ours (packaging/deb/common.sh).
 grep -v 'Depends: $' >"$tree/DEBIAN/control" <<END

@@ -8,7 +8,7 @@ DIVERTED="/usr/bin/etcd /usr/bin/etcdctl /usr/bin/etcdutl /usr/share/man/man1/et
     /lib/systemd/system/etcd.service"
 # In /etc/etcd. The first installation copies them from /usr/share/coracle, and no upgrade touches them.
 # A purge deletes only those copies, because etcd may need a file that was there before.
-SETTINGS_FILES="etcd.conf backup.conf"
+SETTINGS_FILES="etcd.conf backup.conf backup.secrets"
 DEBIAN_SETTINGS=/etc/default/etcd
 PACKAGED_UNIT=/lib/systemd/system/etcd.service
 # The same file as later packages of etcd name it. dpkg does not know that /lib leads to /usr/lib.

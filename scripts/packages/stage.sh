@@ -73,6 +73,7 @@ flag != "" {
 cat "$packaging/conf/etcd.conf" "$work/settings" >"$work/etcd.conf"
 put 644 "$work/etcd.conf" /etc/etcd/etcd.conf
 put 644 "$packaging/conf/backup.conf" /etc/etcd/backup.conf
+put 600 "$packaging/conf/backup.secrets" /etc/etcd/backup.secrets
 
 # ── Man pages ────────────────────────────────────────────────────────────────────────────────
 

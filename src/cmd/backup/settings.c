@@ -5,6 +5,7 @@
 #include "tool/command.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -43,9 +44,19 @@ static bool is_known(const char *name)
            bytes_has_prefix(bytes_str(name), BYTES_LIT("AWS_"));
 }
 
+/* A session's token belongs to one secret key, so it must come from the same place. */
+static void pair_token_with_key(void)
+{
+    if (getenv("AWS_SECRET_ACCESS_KEY"))
+        CHECK(setenv("AWS_SESSION_TOKEN", "", false) == 0); /* hides the file's */
+    else
+        CHECK(unsetenv("AWS_SESSION_TOKEN") == 0);
+}
+
 /* With stdio, because the file may be /dev/null or a pipe. */
 static int load_file(const char *path, struct arena *arena)
 {
+    pair_token_with_key();
     FILE *file = fopen(path, "re");
     if (!file)
         return job_say(BACKUP_EXIT_WRONG_SETTING, "cannot read %s", path);
@@ -67,13 +78,19 @@ static int load_file(const char *path, struct arena *arena)
     return 0;
 }
 
-/* A session's token belongs to one secret key, so it must come from the same place. */
-static void pair_token_with_key(void)
+/* NAME.conf may have NAME.secrets beside it, which only its owner can read. Other users go without
+ * it, so that they can still run --check. The first value of a variable stays. */
+static int load_files(const char *path, struct arena *arena)
 {
-    if (getenv("AWS_SECRET_ACCESS_KEY"))
-        CHECK(setenv("AWS_SESSION_TOKEN", "", false) == 0); /* hides the file's */
-    else
-        CHECK(unsetenv("AWS_SESSION_TOKEN") == 0);
+    const char *suffix = strrchr(path, '.');
+    if (suffix && strcmp(suffix, ".conf") == 0) {
+        const char *secrets = arena_printf(arena, "%.*s.secrets", (int)(suffix - path), path);
+        bool is_ours = access(secrets, R_OK) == 0 || (errno != ENOENT && errno != EACCES);
+        int code = is_ours ? load_file(secrets, arena) : 0;
+        if (code)
+            return code;
+    }
+    return load_file(path, arena);
 }
 
 /* Without a command, a wrong word must fail as a wrong setting does. Other programs would print
@@ -220,7 +237,7 @@ int settings_apply(const struct command *root, struct strings *args, struct aren
         access(INSTALLED_FILE, F_OK) == 0)
         path = INSTALLED_FILE;
     pair_token_with_key();
-    int code = path ? load_file(path, arena) : 0;
+    int code = path ? load_files(path, arena) : 0;
     if (code)
         return code;
     if (path && strcmp(path, INSTALLED_FILE) == 0) /* another file's job must not share its state */

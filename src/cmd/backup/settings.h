@@ -1,4 +1,5 @@
-/* How settings reach the commands. A flag comes first, then a variable, then backup.conf.
+/* How settings reach the commands. A flag comes first, then a variable, then backup.secrets, then
+ * backup.conf.
  *
  * Every command reads the file that --config names. The calls that services make also read the
  * installed file by themselves: the nightly backup, and commands that leave their archive to

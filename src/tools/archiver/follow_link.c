@@ -26,7 +26,7 @@ const char *link_login_advice(struct bytes error)
     for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]) && error.len; i++)
         if (memmem(error.data, error.len, err_text(refusals[i]), strlen(err_text(refusals[i]))))
             return "; authentication is on, and a backup needs the role root: set "
-                   "ETCDCTL_USER='root:PASSWORD' in backup.conf";
+                   "ETCDCTL_USER='root:PASSWORD' in backup.secrets";
     return "";
 }
 

@@ -132,12 +132,17 @@ static bool is_roots_certificate(const char *path)
     return bytes_equal(buf_bytes(&name), BYTES_LIT("root"));
 }
 
-struct host_backups backups_look(const char *settings_path, struct arena *arena)
+struct host_backups backups_look(const char *settings_path, const char *secrets_path,
+                                 struct arena *arena)
 {
-    struct bytes text = BYTES_NONE;
+    struct bytes text = BYTES_NONE, secrets = BYTES_NONE;
     err e = environment_file_read(settings_path, arena, &text);
     if (e.code && !err_is(e, ERR_NOT_FOUND))
         return (struct host_backups){.folder = settings_path, .is_unreadable = true};
+    e = environment_file_read(secrets_path, arena, &secrets);
+    bool knows_secrets = err_ok(e) || err_is(e, ERR_NOT_FOUND);
+    text = bytes_str(
+        arena_printf(arena, "%s\n%s", arena_copy_str(arena, text), arena_copy_str(arena, secrets)));
     const struct environment_line *variables =
         environment_file_parse(text, ENVIRONMENT_LENIENT, arena);
     struct host_backups self = {
@@ -149,7 +154,8 @@ struct host_backups backups_look(const char *settings_path, struct arena *arena)
     self.archive = other.archive;
     bool is_used =
         has_recent_snapshot(&self) || *environment_file_value(variables, "BACKUP_ARCHIVE", "");
-    self.lack_user = is_used && !*environment_file_value(variables, "ETCDCTL_USER", "") &&
+    self.lack_user = is_used && knows_secrets &&
+                     !*environment_file_value(variables, "ETCDCTL_USER", "") &&
                      !is_roots_certificate(environment_file_value(variables, "ETCDCTL_CERT", ""));
     return self;
 }

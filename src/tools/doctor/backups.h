@@ -5,4 +5,5 @@
 
 /* Looks into the folder that the settings of etcd-backup name. It forks, so call it before the
  * first thread starts. */
-struct host_backups backups_look(const char *settings_path, struct arena *arena);
+struct host_backups backups_look(const char *settings_path, const char *secrets_path,
+                                 struct arena *arena);

@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #define BACKUP_SETTINGS "/etc/etcd/backup.conf"
+#define BACKUP_SECRETS  "/etc/etcd/backup.secrets"
 
 #define TEXT(self, ...) arena_printf(&(self)->arena, __VA_ARGS__)
 
@@ -159,7 +160,7 @@ static err take_settings(struct host *self, struct host_options *options, const 
     if (usual_place)
         (void)setenv("CORACLE_SERVICE_HOME", usual_place, 1);
     (void)!chdir(service->home);
-    self->facts.backups = backups_look(BACKUP_SETTINGS, &self->arena);
+    self->facts.backups = backups_look(BACKUP_SETTINGS, BACKUP_SECRETS, &self->arena);
     if (service->process && !options->user)
         return join_member(self, service->process, ret_reason);
     if (!options->user && service->user && find_user(service->user))

@@ -12,7 +12,7 @@ void v2_users_check(struct host *host, const struct mvcc_view *view)
     if (running && host->facts.backups.lack_user) /* a stopped member may have v3 users */
         host_say(host, FINDING_FAIL, "v2-users",
                  "v2 authentication is on, so only root gets a backup; this host's have no user",
-                 "Set ETCDCTL_USER='root:PASSWORD' in /etc/etcd/backup.conf, and restart "
+                 "Set ETCDCTL_USER='root:PASSWORD' in /etc/etcd/backup.secrets, and restart "
                  "etcd-archive.service if it runs.");
     else if (!running || !running->has_v2_users)
         host_say(

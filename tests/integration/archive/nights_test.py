@@ -294,7 +294,7 @@ def a_refused_login_names_its_setting(_):
             run("curl", "-sSf", cluster.members[0].client + "/v3/auth/" + path, "-d", json.dumps(body))
         for user in "", "root:wrong", "ann:secret":
             site.settings["ETCDCTL_USER"] = user
-            assert "ETCDCTL_USER='root:PASSWORD' in backup.conf" in site.night(status=1).stderr, user
+            assert "ETCDCTL_USER='root:PASSWORD' in backup.secrets" in site.night(status=1).stderr, user
         site.settings["ETCDCTL_USER"] = "root:secret"
         site.night()
 

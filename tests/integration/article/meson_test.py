@@ -65,7 +65,7 @@ def check_again_and_away(root):
     settings.write_text(edited)
     installed = files_below(root / "usr/local")
     inside(root, "rm -rf /tmp/staged; DESTDIR=/tmp/staged meson install -C build-install --quiet")
-    assert files_below(root / "tmp/staged/etc") == {"etcd/etcd.conf", "etcd/backup.conf"}
+    assert files_below(root / "tmp/staged/etc") == {"etcd/etcd.conf", "etcd/backup.conf", "etcd/backup.secrets"}
     staged = files_below(root / "tmp/staged/usr/local")
     assert "bin/etcd" in staged and staged <= installed
     inside(root, "meson install -C build-install --quiet; ninja -C build-install uninstall >/dev/null")

@@ -33,7 +33,8 @@ UNIT = "/usr/lib/systemd/system/etcd.service"
 def check_contents(package):
     requires = {line.split()[0] for line in run("rpm", "-qp", "--requires", package).stdout.splitlines()}
     assert requires <= RPM_4_11_HAS | {*BASE_PROVIDES, "config(coracle)"}, requires
-    assert run("rpm", "-qpc", package).stdout.split() == ["/etc/etcd/backup.conf", "/etc/etcd/etcd.conf"]
+    assert run("rpm", "-qpc", package).stdout.split() == ["/etc/etcd/backup.conf", "/etc/etcd/backup.secrets",
+                                                         "/etc/etcd/etcd.conf"]
     assert "etcd = 3." in run("rpm", "-qp", "--provides", package).stdout
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import IO, Any, Dict, List, Optional, Tuple
 
 from .files import read
-from .host import BACKUP_SETTINGS, PROGRAM, TLS, Failure, Host, assignments, written_setting
+from .host import BACKUP_SECRETS, BACKUP_SETTINGS, PROGRAM, TLS, Failure, Host, assignments, written_setting
 
 UPGRADE_ETCDCTL = Path("/usr/lib/coracle-upgrade-etcdctl")  # the newer release's, until an upgrade ends
 OWN_LOGIN = {"ETCDCTL_CACERT": f"{TLS}/ca.crt", "ETCDCTL_CERT": f"{TLS}/backup.pem", "ETCDCTL_KEY": f"{TLS}/backup.pem"}
@@ -55,7 +55,8 @@ class Etcdctl:
             login = dict(lent.get("variables", {}))
             login.update({name: self.borrow(text) for name, text in lent.get("files", {}).items()})
             if not any(name in login for name in LOGIN_NAMES):
-                login.update(pair for pair in assignments(read(BACKUP_SETTINGS)).items() if pair[0] in LOGIN_NAMES)
+                login.update(pair for file in (BACKUP_SETTINGS, BACKUP_SECRETS)
+                             for pair in assignments(read(file)).items() if pair[0] in LOGIN_NAMES)
         self.environment = {**login, "ETCDCTL_ENDPOINTS": endpoints}
 
     def borrow(self, text: str) -> str:

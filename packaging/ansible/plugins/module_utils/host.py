@@ -16,6 +16,7 @@ from .files import read
 
 SETTINGS = Path("/etc/etcd/etcd.conf")
 BACKUP_SETTINGS = Path("/etc/etcd/backup.conf")
+BACKUP_SECRETS = BACKUP_SETTINGS.with_suffix(".secrets")
 TLS = Path("/etc/etcd/tls")
 PROFILE = Path("/etc/profile.d/coracle-etcdctl.sh")
 TEXTFILES = Path("/var/lib/prometheus/node-exporter")  # etcd-backup writes its metrics here if the folder exists

@@ -60,7 +60,11 @@ enable_auth() {
     add role root
     if [ -n "${ROOT_PASSWORD+set}" ]; then
         password=$(printf %s "$ROOT_PASSWORD")
-        add user root --new-user-password="${password:?the password of root is empty}"
+        case ${password:?the password of root is empty} in
+        *"$(printf '\r')"* | *"
+"*) fail "the password of root holds a line break; remove that" ;;
+        esac
+        printf '%s\n' "$password" "$password" | add user root # every user can read arguments
     else
         add user root --no-password
     fi
