@@ -32,6 +32,10 @@ def looking(reader):
 def users(reader):
     reader.follow("security.md", "Restrict a team to a key prefix", "Create a read-only user",
                   "Create a user for the Kubernetes API server", "Create a client certificate without a common name")
+    enter(reader.admin, "KEY=/app/token; etcdctl put $KEY LeakedToken", "OK\n")
+    reader.follow("security.md", "Remove a leaked secret")
+    for host in reader.members:
+        enter(host, "grep -rl LeakedToken /var/lib/etcd | grep -o 'member/[a-z]*' | sort -u", "member/wal\n")
     reader.follow("json-api.md")
     enter(reader.admin, "etcdctl get /app/greeting --print-value-only", "hello\n")
     enter(reader.admin, CURL % ("root", "root") + "$API/kv/range -d {}", "CommonName of client …\n")
