@@ -175,5 +175,7 @@ bool secret_is_swallowed(const char *value, const char *flag)
 const char *secret_hide_value(struct arena *arena, const char *word)
 {
     size_t len = strcspn(word, "=:" BLANKS);
-    return word[len] ? arena_printf(arena, "%.*s" SECRET_HIDDEN, (int)len + 1, word) : word;
+    bool has_name = strspn(word, "-") < len;
+    return has_name && word[len] ? arena_printf(arena, "%.*s" SECRET_HIDDEN, (int)len + 1, word)
+                                 : word;
 }
