@@ -65,7 +65,7 @@ def wrong_settings():
         manager.fails(["--initial-cluster-state=existing"], "join", "start the other members")
         with socket.create_server(("127.0.0.1", int(member.client.split(":")[1]))):
             manager.fails([], "port-in-use", "--listen-client-urls=http://" + member.client)
-        member.environment["ETCD_DISCOVERY_PASSWORD"] = "secret # remark"
+        member.environment["ETCD_DISCOVERY_PASSWORD"] = "secret\r"
         assert "secret" not in manager.fails([], "start", "password")
 
 
