@@ -10,7 +10,7 @@
 void text_quote(FILE *to, struct bytes what);
 /* The same as a string. */
 const char *text_quoted(struct bytes what, struct arena *arena);
-/* As one word of a command that people paste into a shell. What is not printable becomes '?', so
+/* As one word of a command that people paste into a shell. What is not printable is escaped, so
  * that the text cannot command the terminal either. */
 const char *text_shell_word(const char *text, struct arena *arena);
 /* Each byte as \xNN. */
