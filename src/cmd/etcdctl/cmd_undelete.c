@@ -21,6 +21,23 @@ const struct flag undelete_flags[] = {
 };
 #undef O
 
+enum undelete_fate {
+    UNDELETE_ABSENT,
+    UNDELETE_RESTORED,
+    UNDELETE_EXISTS,
+    UNDELETE_LEASE_ENDED,
+    UNDELETE_TOO_LARGE,
+};
+
+static enum undelete_fate fate_of(const struct key_edit *key)
+{
+    if (key->action == KEY_CREATE)
+        return key->is_written ? UNDELETE_RESTORED : UNDELETE_ABSENT;
+    if (key->action == KEY_LEASE_ENDED)
+        return UNDELETE_LEASE_ENDED;
+    return key->action == KEY_TOO_LARGE ? UNDELETE_TOO_LARGE : UNDELETE_EXISTS;
+}
+
 static const char *keys_text(struct ctl *ctl, uint64_t count)
 {
     return arena_printf(&ctl->arena, "%" PRIu64 " key%s", count, count == 1 ? "" : "s");
@@ -34,7 +51,7 @@ static void print_keys(const struct undelete *self, bool with_revisions)
         [UNDELETE_TOO_LARGE] = "too large",
     };
     for (size_t i = 0; i < self->count; i++) {
-        printf("%-12s", words[self->keys[i].fate]);
+        printf("%-12s", words[fate_of(&self->keys[i])]);
         (self->ctl->options.hex ? text_hex : text_quote)(stdout, self->keys[i].key);
         if (with_revisions)
             printf(" (deleted at %" PRId64 ")", self->keys[i].deleted_at);
@@ -65,7 +82,7 @@ static uint64_t count_of(const struct undelete *self, enum undelete_fate fate)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < self->count; i++)
-        count += self->keys[i].fate == fate;
+        count += fate_of(&self->keys[i]) == fate;
     return count;
 }
 
@@ -177,13 +194,11 @@ static int run(struct undelete *self, const struct undelete_options *options,
     if (!code)
         code = load(self, options, span, &choice);
     if (!code)
-        code = undelete_mark_existing(self);
-    if (!code)
-        code = undelete_mark_ended_leases(self);
+        code = undelete_decide(self);
     if (code)
         return code;
     if (options->apply)
-        code = undelete_write(self);
+        code = key_writer_write(&self->writer, self->keys, self->count);
     print_keys(self, span.first != 0);
     print_earlier(self->ctl, &choice.history);
     print_summary(self, options, &choice);
@@ -226,8 +241,10 @@ int command_run_undelete(struct ctl *ctl, const void *opaque, struct strings arg
     struct undelete_span span = {0};
     if (!code)
         code = read_span(options, &span);
+    key_writer_init(&self.writer, ctl);
     if (!code)
         code = run(&self, options, span);
+    key_writer_done(&self.writer);
     free(self.keys);
     return code;
 }

@@ -9,6 +9,7 @@
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
 #include "etcdctl/restore.h"
+#include "etcdctl/revert.h"
 #include "etcdctl/undelete.h"
 #include "etcdctl/usage.h"
 #include "snapshot/snapshot.h"
@@ -326,6 +327,17 @@ static const struct command commands[] = {
      .flags = undelete_flags,
      .options_bytes = sizeof(struct undelete_options),
      .run = command_run_undelete,
+     .yields = true},
+    {.name = "revert",
+     .use = "revert [options] <key> [range_end] [flags]",
+     .brief = "Makes a range of keys equal to an earlier revision or a snapshot",
+     .more = "Without --apply it shows the difference, and the command that applies it. It leaves "
+             "keys alone\n"
+             "that have changed since that preview, or that have a lease. A revert is not atomic.",
+     .group = GROUP_KV,
+     .flags = revert_flags,
+     .options_bytes = sizeof(struct revert_options),
+     .run = command_run_revert,
      .yields = true},
     {.name = "txn",
      .use = "txn [options] [flags]",

@@ -4,6 +4,7 @@
  * The steps return an exit code, and have said their error. */
 #pragma once
 
+#include "etcdctl/key_writer.h"
 #include "etcdserverpb.pb-c.h"
 #include "tool/command.h"
 
@@ -18,25 +19,11 @@ struct undelete_options {
 extern const struct flag undelete_flags[];
 int command_run_undelete(struct ctl *ctl, const void *options, struct strings args);
 
-enum undelete_fate {
-    UNDELETE_ABSENT,
-    UNDELETE_RESTORED,
-    UNDELETE_EXISTS,
-    UNDELETE_LEASE_ENDED,
-    UNDELETE_TOO_LARGE,
-};
-
-struct undelete_key {
-    struct bytes key, value; /* in the ctl's arena */
-    int64_t lease;
-    enum undelete_fate fate;
-    int64_t deleted_at; /* a revision; known only within a span */
-};
-
 struct undelete {
     struct ctl *ctl;
     ProtobufCBinaryData key, range_end;
-    struct undelete_key *keys; /* sorted; malloc */
+    struct key_writer writer;
+    struct key_edit *keys; /* sorted; malloc, with their bytes in the ctl's arena */
     size_t count, cap;
 };
 
@@ -65,16 +52,11 @@ int undelete_load_span(struct undelete *self, struct undelete_span *span);
 
 /* undelete_keys.c */
 /* Appends a copy of the key. */
-void undelete_add(struct undelete *self, struct undelete_key key);
+void undelete_add(struct undelete *self, struct key_edit key);
 /* Loads the keys that a revision has deleted. */
 int undelete_load_revision(struct undelete *self, int64_t revision);
-/* Marks the keys that exist now. */
-int undelete_mark_existing(struct undelete *self);
+/* Gives each key its action. */
+int undelete_decide(struct undelete *self);
 
 /* undelete_snapshot.c: loads a span from a snapshot's history, or its live keys if first is 0. */
 int undelete_load_snapshot(struct undelete *self, const char *path, struct undelete_span span);
-
-/* undelete_write.c */
-int undelete_mark_ended_leases(struct undelete *self);
-/* Writes each absent key if it is still absent, and records its fate. */
-int undelete_write(struct undelete *self);

@@ -47,9 +47,9 @@ static void load_key(struct scan *self, const Mvccpb__Event *event)
     if (!self->load_from || revision < self->load_from || revision > self->until_revision)
         return;
     if (before)
-        undelete_add(self->undelete, (struct undelete_key){bytes_of_field(before->key),
-                                                           bytes_of_field(before->value),
-                                                           before->lease, .deleted_at = revision});
+        undelete_add(self->undelete,
+                     (struct key_edit){bytes_of_field(before->key), bytes_of_field(before->value),
+                                       before->lease, .deleted_at = revision});
     else
         self->error = arena_printf(&self->undelete->ctl->arena,
                                    "a value that revision %" PRId64
@@ -191,7 +191,7 @@ int undelete_read_history(struct undelete *self, struct undelete_history *ret_hi
 
 static int by_key_then_newest(const void *left, const void *right)
 {
-    const struct undelete_key *a = left, *b = right;
+    const struct key_edit *a = left, *b = right;
     int by_key = bytes_compare(a->key, b->key);
     return by_key ? by_key : (a->deleted_at < b->deleted_at) - (a->deleted_at > b->deleted_at);
 }

@@ -9,6 +9,7 @@
 #include "cli/text.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -142,6 +143,30 @@ err flag_set_value(struct flag_set *self, unsigned index, const char *text, stru
     }
     }
     return OK;
+}
+
+const char *flag_value_text(const struct flag_set *self, unsigned index, struct arena *arena)
+{
+    const void *value = (const char *)self->values + self->flags[index].offset;
+    const struct strings *list = value;
+    const char *text = "";
+    char duration[DURATION_TEXT_MAX];
+    switch (self->flags[index].kind) {
+    case FLAG_BOOL:
+        return *(const bool *)value ? "true" : "false";
+    case FLAG_STRING:
+        return *(const char *const *)value;
+    case FLAG_INT:
+        return arena_printf(arena, "%" PRId64, *(const int64_t *)value);
+    case FLAG_DURATION:
+        return arena_copy_str(arena,
+                              bytes_of(duration, duration_text(*(const int64_t *)value, duration)));
+    case FLAG_STRINGS:
+        for (unsigned i = 0; i < list->count; i++)
+            text = arena_printf(arena, "%s%s%s", text, i ? "," : "", list->items[i]);
+        break;
+    }
+    return text;
 }
 
 struct flag_set flag_set_of(const struct flag *flags)

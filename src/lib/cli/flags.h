@@ -74,6 +74,8 @@ struct flag_set flag_set_of(const struct flag *flags);
 /* Sets one value from text. Fails: ERR_SYNTAX, *ret_why in Go's words. */
 MUST err flag_set_value(struct flag_set *self, unsigned index, const char *text,
                         struct arena *arena, const char **ret_why);
+/* The value as a text that flag_set_value reads. */
+const char *flag_value_text(const struct flag_set *self, unsigned index, struct arena *arena);
 bool flag_given(const struct flag_set *self, const char *name);
 
 /* Reads args (without the program's and the commands' names) with the flags of all sets; what is

@@ -196,7 +196,7 @@ err snapshot_file_changes(const struct snapshot_file *self,
         if (!found)
             return OK;
         visit(ctx, &(struct snapshot_change){at.main, at.tombstone, at.kv.key, at.kv.value,
-                                             at.kv.lease});
+                                             at.kv.lease, at.kv.create});
     }
 }
 
@@ -378,6 +378,18 @@ static err current_revision(const struct snapshot_file *self, const struct snaps
     if (facts->finished > revision)
         revision = facts->finished;
     *ret_revision = revision;
+    return OK;
+}
+
+err snapshot_file_span(const struct snapshot_file *self, struct snapshot_span *ret_span,
+                       const char **ret_reason)
+{
+    struct snapshot_facts facts;
+    *ret_reason = "invalid database";
+    TRY(snapshot_facts_read(&self->bolt, &facts, NULL));
+    TRY(current_revision(self, &facts, &ret_span->last, ret_reason));
+    int64_t compacted = facts.scheduled > facts.finished ? facts.scheduled : facts.finished;
+    ret_span->first = compacted > 1 ? compacted : 1;
     return OK;
 }
 

@@ -52,12 +52,20 @@ struct snapshot_change {
     int64_t revision;
     bool is_deletion;
     struct bytes key, value;
-    int64_t lease;
+    int64_t lease, create_revision;
 };
 /* Visits the history that the file holds, oldest first. Fails: ERR_CORRUPT. */
 MUST err snapshot_file_changes(const struct snapshot_file *self,
                                void (*visit)(void *ctx, const struct snapshot_change *change),
                                void *ctx, const char **ret_reason);
+
+/* The revisions that a member with this store could read, including both ends. */
+struct snapshot_span {
+    int64_t first, last;
+};
+/* Fails: ERR_CORRUPT. */
+MUST err snapshot_file_span(const struct snapshot_file *self, struct snapshot_span *ret_span,
+                            const char **ret_reason);
 
 struct snapshot_hashkv {
     uint32_t hash;

@@ -5,6 +5,7 @@
 #include "base/etcd_version.h"
 #include "base/secret.h"
 #include "base/units.h"
+#include "cli/text.h"
 #include "cli/version.h"
 #include "client/follow.h"
 #include "tool/prompt.h"
@@ -194,6 +195,7 @@ void ctl_environment(struct ctl *self)
     for (char **entry = environ; *entry; entry++)
         if (strncmp(*entry, ENV_PREFIX, strlen(ENV_PREFIX)) == 0)
             environment_take(self, *entry, &taken);
+    self->from_environment = taken;
     self->flags.given |= taken; /* as if it were on the command line */
 }
 
@@ -211,6 +213,27 @@ int ctl_format_take(struct ctl *self)
             return CTL_OK;
         }
     return ctl_fail(CTL_BAD_FEATURE, "unsupported output format");
+}
+
+const char *ctl_connection_flags(struct ctl *self)
+{
+    const char *text = "";
+    for (unsigned i = 0; i < self->flags.count; i++) {
+        const struct flag *flag = &ctl_flags[i];
+        if (!((self->flags.given & ~self->from_environment) >> i & 1) ||
+            flag->offset == offsetof(struct ctl_options, password) ||
+            flag->offset == offsetof(struct ctl_options, write_out))
+            continue;
+        const char *value =
+            flag->offset == offsetof(struct ctl_options, auth_jwt_token)
+                ? "\"${TOKEN:?}\""
+                : text_shell_word(flag_value_text(&self->flags, i, &self->arena), &self->arena);
+        if (flag->offset == offsetof(struct ctl_options, user) && !self->options.user_taken &&
+            !self->options.password[0])
+            continue; /* unused, and so it may still hold the password */
+        text = arena_printf(&self->arena, "%s --%s=%s", text, flag->name, value);
+    }
+    return text;
 }
 
 int ctl_check(struct ctl *self)

@@ -45,6 +45,7 @@ struct ctl {
     struct ctl_options options;
     struct flag_set flags;     /* over options */
     struct flag_set own_flags; /* of the command that runs */
+    uint64_t from_environment; /* a bit for each of those flags */
     enum ctl_format format;
     struct arena arena;
     struct io_loop *loop;
@@ -79,6 +80,10 @@ bool ctl_may_follow(const struct ctl *self, const char *url);
 int ctl_connect(struct ctl *self, struct strings endpoints);
 /* What the process ends with need not wait for a name server: then nothing is given back. */
 void ctl_done(struct ctl *self);
+
+/* For a command that is printed: the flags of the command line that lead to the same cluster, each
+ * after a blank and quoted for a shell. A password is left out, so that command prompts for it. */
+const char *ctl_connection_flags(struct ctl *self);
 
 uint64_t ctl_timeout_ms(const struct ctl *self);
 /* "Error: …" to stderr; returns the code. */

@@ -17,6 +17,7 @@
 
 struct step {
     const char *what;
+    const char *things; /* NULL: bytes */
     uint64_t done_bytes, total_bytes;
     uint64_t (*poll_bytes)(void);
 };
@@ -36,14 +37,19 @@ static void draw(const char *text)
 
 static void draw_step(uint64_t seconds)
 {
-    char done[SIZE_TEXT_MAX], total[SIZE_TEXT_MAX], text[160];
+    char done[SIZE_TEXT_MAX + 16], total[SIZE_TEXT_MAX + 32], text[160];
     pthread_mutex_lock(&step_lock);
     struct step step = current;
     pthread_mutex_unlock(&step_lock);
     if (step.poll_bytes)
         step.done_bytes = step.poll_bytes();
-    size_text(step.done_bytes, done);
-    size_text(step.total_bytes, total);
+    if (step.things) {
+        (void)snprintf(done, sizeof(done), "%" PRIu64, step.done_bytes);
+        (void)snprintf(total, sizeof(total), "%" PRIu64 " %s", step.total_bytes, step.things);
+    } else {
+        size_text(step.done_bytes, done);
+        size_text(step.total_bytes, total);
+    }
     if (step.total_bytes)
         (void)snprintf(text, sizeof(text), "%s: %s of %s (%.0f%%), %" PRIu64 " s", step.what, done,
                        total, 100 * (double)step.done_bytes / (double)step.total_bytes, seconds);
@@ -91,6 +97,11 @@ void progress_step(const char *what)
 void progress_step_polled(const char *what, uint64_t (*done_bytes)(void))
 {
     begin((struct step){.what = what, .poll_bytes = done_bytes});
+}
+
+void progress_step_counted(const char *what, const char *things)
+{
+    begin((struct step){.what = what, .things = things});
 }
 
 void progress_set(uint64_t done_bytes, uint64_t total_bytes)

@@ -15,6 +15,8 @@
 void progress_step(const char *what);
 /* The same for a step that cannot call progress_set. Another thread calls `done_bytes`. */
 void progress_step_polled(const char *what, uint64_t (*done_bytes)(void));
+/* The same for a step that counts these things in place of bytes. */
+void progress_step_counted(const char *what, const char *things);
 void progress_set(uint64_t done_bytes, uint64_t total_bytes);
 /* Wipes the line. Call it before printing anything that may be shorter than the line. */
 void progress_end(void);
