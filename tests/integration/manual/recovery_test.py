@@ -35,6 +35,15 @@ def start_bucket(reader):
     enter(reader.admin, "curl -s $S3_URL", repeat=True)
 
 
+def bad_writes(reader):
+    enter(reader.admin, "etcdctl put /shop/colour blue; etcdctl put /shop/price 5; REV=" + REVISION)
+    enter(reader.admin, "etcdctl put /shop/colour red; etcdctl del /shop/price; etcdctl put /shop/beta on; "
+          "etcdctl put /shop/lock held --lease $(etcdctl lease grant 3600 | cut -d ' ' -f 2)")
+    said, = reader.run(*blocks("undelete.md", "Revert a range of keys"))
+    enter(reader.admin, re.search(r"  (etcdctl .*)", said)[1])
+    enter(reader.admin, "etcdctl get /shop/ --prefix --print-value-only", "blue\nheld\n5\n")
+
+
 def before_a_compaction(reader):
     enter(reader.admin, MISTAKE)
     show, restore = blocks("undelete.md", "Undo a recent deletion")
@@ -59,6 +68,7 @@ def main(build):
         reader.set_up_production()
         start_bucket(reader)
         reader.follow("s3.md")
+        bad_writes(reader)
         before_a_compaction(reader)
         after_a_compaction(reader)
         reader.hosts["etcd1"].sh("systemctl stop etcd-archive; journalctl -u etcd-archive | grep '\"stopped\"'")

@@ -255,16 +255,12 @@ class Play:
     def recover(self, lost):
         reader, admin = self.reader, self.admin
         save, compare = blocks(PAGE, "Recover the lost writes")
-        _, start_copy, _, delete_copy, _ = blocks(PAGE, "Drill")
         ends = [[int(number) for number in re.search(r"term (\d+), entry (\d+)", said).groups()] for said in reader.run(save)]
         copy(reader.members[ends.index(max(ends))], "/root/copy.db", admin)
-        reader.run(start_copy)
         enter(admin, "REV=%d" % self.shared_revision)
-        reader.run(compare)
-        listed = set(admin.read("/root/lost.txt").split())
-        assert listed & set(self.writer.acknowledged) == lost
-        enter(admin, "etcdctl undelete /app/ --prefix --from copy.db --apply")
-        reader.run(delete_copy)
+        said, = reader.run(compare)
+        assert set(re.findall(r'(?m)^create +"(.*)"', said)) & set(self.writer.acknowledged) == lost
+        enter(admin, re.search(r"  (etcdctl .*)", said)[1] + " && rm copy.db")
 
     def go_back(self):
         """The last two blocks are first pasted too early, and each but the last is pasted twice."""

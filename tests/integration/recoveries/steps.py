@@ -1,5 +1,6 @@
 """The manual's recoveries. A client writes through all members when a step begins, and until the step stops it."""
 import dataclasses
+import json
 import os
 import random
 import re
@@ -308,15 +309,16 @@ def add_standby(scene):
 
 
 def make_cluster_of_standby(scene):
-    """The runbook's command, which an operator runs again if it was interrupted."""
+    """The runbook's command, which an operator runs again if it was interrupted. Returns the shared revision."""
     site, standby = scene.site, scene.host
     command = [site.program("etcd"), "force", "--without=" + ",".join(host.name for host in standby.others), "--",
                *standby.args()[1:]]
     if scene.is_interrupted:
         site.faults.strike("renameat", KILLS_BEFORE, spare=scene.rng.randrange(5))
         run(*command, environment=site.faults.environment, status=-signal.SIGKILL)
-    run(*command, environment=site.clock.environment)
+    said = run(*command, environment=site.clock.environment).stdout
     start(scene, standby)
+    return re.search(r"shares with the old cluster is (\d+)", said)[1]
 
 
 def take_over(scene):
@@ -334,10 +336,11 @@ def take_over(scene):
     site.stop_writer()
     revision = int(standby.others[0].header()["revision"])
     folders = [host.set_aside(crashes=True) for host in standby.others]
-    make_cluster_of_standby(scene)
+    shared = make_cluster_of_standby(scene)
     scene.ledger.go_back(site.acknowledged)
     assert int(standby.header()["revision"]) > revision and key not in standby.contents().keys
-    site.run("etcdctl", "undelete", "/live/", "--prefix", "--from", salvage_newest(folders), "--apply")
+    revert = ["etcdctl", "revert", "/live/", "--prefix", "--from", salvage_newest(folders), "--shared", shared]
+    site.run(*revert, "--seen", json.loads(site.run(*revert, "-w", "json"))["seen"], "--apply")
     site.start_writer()
     regrow(scene)
 
