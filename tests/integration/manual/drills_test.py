@@ -26,25 +26,21 @@ def lost_majority(reader):
     reader.hosts["etcd1"].sh("systemctl restart etcd")  # must not remove the others again
 
 
-def restore(reader, file, is_refused=False):
-    """If the block refuses its bump, the operator runs the command that it has printed."""
-    block, start = blocks("backup.md", "Restore a cluster from a snapshot")
+def restore(reader, file):
+    """The revision has jumped since each file was saved. So the block refuses, and prints the command to run."""
+    (commands, _), start = blocks("backup.md", "Restore a cluster from a snapshot")
     for host in reader.members:
         host.sh("mkdir -p /backups")
         shutil.copy(file, host.outside("/backups/etcd.db"))
-    if is_refused:
-        said = [enter(host, "! { %s } 2>&1" % block[0]) for host in reader.members]
-        for host, text in zip(reader.members, said):
-            enter(host, re.search("^  (etcdctl restore .*)", text, re.MULTILINE)[1])
-    else:
-        reader.run(block)
+        said = enter(host, "! { %s } 2>&1" % commands)
+        enter(host, re.search("^  (etcdctl restore .*)", said, re.MULTILINE)[1])
     reader.run(start)
 
 
 def wrong_backup(reader):
     """Twice in a row."""
-    for is_refused in False, True:
-        restore(reader, reader.admin.outside("/root/early.db"), is_refused)
+    for _ in range(2):
+        restore(reader, reader.admin.outside("/root/early.db"))
         enter(reader.admin, "etcdctl get /app/ --prefix --print-value-only", "blue\n", repeat=True)
     show, salvage = blocks("disaster-recovery.md", "Restored the wrong backup")
     folders = [re.search(r"/var/lib/etcd/member.replaced/\S+", said)[0] for said in reader.run(show)]
@@ -52,7 +48,7 @@ def wrong_backup(reader):
         enter(host, "OLD=" + folder)
     named = enter(reader.admin, "etcdutl newest <<END\n%sEND" % "".join(reader.run(salvage))).strip()
     newest = reader.members.index(reader.hosts[named])
-    restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"), is_refused=True)
+    restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"))
 
 
 def volume_snapshots(reader):
