@@ -160,7 +160,8 @@ static int handle_key(struct walk *self, struct bytes key, struct key_case *stat
     if (action == KEY_UNRELATED)
         return ctl_fail(CTL_ERROR,
                         "the snapshot and the cluster do not share revision %" PRId64
-                        ": they differ in %s, which neither has changed since",
+                        ": they differ in %s, which neither has changed since; check the file, or "
+                        "lower --shared",
                         states->shared_revision, text_quoted(key, &self->arena));
     return add_to_round(self, key, states, action);
 }
