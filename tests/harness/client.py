@@ -176,3 +176,12 @@ def post(member, path, body=(), headers=()):
     status, answer = try_post(member, path, body, headers)
     assert status == 200, (path, status, answer)
     return answer
+
+
+def as_etcd_3_7(fields):
+    """A JSON object without the fields of an error that etcd dropped in 3.6, and that we still give."""
+    if "code" not in fields or "message" not in fields:
+        return fields
+    assert fields.get("error", fields["message"]) == fields["message"], fields
+    assert fields.get("grpc_code", fields["code"]) == fields["code"], fields
+    return {name: value for name, value in fields.items() if name not in ("error", "grpc_code", "http_code", "http_status")}

@@ -263,7 +263,6 @@ static struct mvcc_range_options options_of(const Etcdserverpb__RangeRequest *ra
         .min_create_revision = range->min_create_revision,
         .max_create_revision = range->max_create_revision,
         .keys_only = range->keys_only,
-        .skip_lease = range->keys_only && (enum mvcc_target)range->sort_target == MVCC_TARGET_KEY,
         .count_only = range->count_only,
     };
 }

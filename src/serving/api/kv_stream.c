@@ -88,7 +88,7 @@ static err add_key(struct range_stream *self, const struct mvcc_view *view)
         TRY(mvcc_view_read_key(view, self->item_seq, &kv, &self->range.fault));
     else
         TRY(mvcc_range_item_key(&self->range, view, &kv));
-    struct wire_kv plain = answer_strip(&self->range.options, &kv);
+    struct wire_kv plain = answer_strip(&kv);
     size_t inner = wire_kv_size(&plain), size = wire_message_field_size(2, inner);
     TRY(buf_reserve(&self->kvs, size));
     wire_put_kv(wire_put_prefix(self->kvs.data + self->kvs.len, 2, inner), &plain);

@@ -150,7 +150,7 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
     } else if (walk->options.keys_only) {
         struct mvcc_kv kv;
         TRY(mvcc_kv_decode(blob, &kv));
-        struct wire_kv plain = answer_strip(&walk->options, &kv), rest = plain;
+        struct wire_kv plain = answer_strip(&kv), rest = plain;
         rest.key = BYTES_NONE;
         end = wire_put_prefix(frame, walk->field, wire_kv_size(&plain));
         end = wire_put_prefix(end, 1, kv.key.len);

@@ -140,17 +140,15 @@ static err write_item(struct answer *self, const struct mvcc_view *view,
     struct mvcc_kv stored;
     TRY(answer_item_blob(self, walk, view, item, &blob));
     TRY(mvcc_kv_decode(blob, &stored));
-    struct wire_kv shown = answer_strip(&walk->options, &stored);
+    struct wire_kv shown = answer_strip(&stored);
     Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT;
     kv.key = field_of_bytes(shown.key);
     kv.create_revision = shown.create_revision;
     kv.mod_revision = shown.mod_revision;
     kv.version = shown.version;
     kv.lease = shown.lease;
-    if (!walk->options.keys_only) {
+    if (!walk->options.keys_only)
         kv.value = field_of_bytes(json->begun ? stored.value : count_value(json, stored.value));
-        kv.lease = stored.lease;
-    }
     if (json->items++)
         TRY(buf_append(&json->out, BYTES_LIT(",")));
     return wire_json_write(&kv.base, WIRE_JSON_GATEWAY, &json->out);

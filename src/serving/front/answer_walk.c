@@ -34,14 +34,14 @@
 #define COPIED_KEY_BYTES_MAX 1024
 _Static_assert(MVCC_RUN_KEY_BYTES_MAX <= COPIED_KEY_BYTES_MAX, "runs are copied");
 
-/* Fields 1 to 4, the lease too where the answer was sorted by value (as etcd 3.7 does). */
-struct wire_kv answer_strip(const struct mvcc_range_options *options, const struct mvcc_kv *kv)
+/* etcd 3.7 leaves out the lease too. Vitess would then take a held lock for free. */
+struct wire_kv answer_strip(const struct mvcc_kv *kv)
 {
     return (struct wire_kv){.key = kv->key,
                             .create_revision = kv->create,
                             .mod_revision = kv->mod,
                             .version = kv->version,
-                            .lease = options->target == MVCC_TARGET_VALUE ? kv->lease : 0};
+                            .lease = kv->lease};
 }
 
 static bool walk_is_picked(const struct answer_walk *walk)
@@ -105,7 +105,7 @@ static err key_measure(struct answer *self, struct answer_walk *walk, const stru
 {
     struct mvcc_kv kv;
     TRY(mvcc_range_item_key(&self->range, view, &kv));
-    struct wire_kv plain = answer_strip(&walk->options, &kv);
+    struct wire_kv plain = answer_strip(&kv);
     size_t inner = wire_kv_size(&plain);
     self->item.len = wire_message_field_size(walk->field, inner);
     /* What sending will read from the log is checked while an error can still have a text. */
@@ -361,7 +361,7 @@ static err item_again(struct answer *self, const struct answer_walk *walk,
         ret_item->len = wire_message_field_size(walk->field, state->blob_bytes);
         return OK;
     }
-    struct wire_kv plain = answer_strip(&walk->options, kv);
+    struct wire_kv plain = answer_strip(kv);
     size_t inner = wire_kv_size(&plain);
     ret_item->len = wire_message_field_size(walk->field, inner);
     if (kv->key.len > COPIED_KEY_BYTES_MAX)

@@ -64,18 +64,27 @@ static unsigned http_status_of(unsigned code)
     return code < sizeof(statuses) / sizeof(statuses[0]) ? statuses[code] : 500;
 }
 
+/* Has the fields of etcd 3.7, and those that etcd dropped in 3.6. Older clients, such as Patroni's,
+ * find the error only in those. */
+static err error_put(struct buf *out, unsigned code, struct bytes text, bool in_stream)
+{
+    unsigned status = http_status_of(code);
+    TRY(buf_printf(out, "%s{\"code\":%u,\"message\":", in_stream ? "{\"error\":" : "", code));
+    TRY(wire_json_write_string(text, WIRE_JSON_GATEWAY, out));
+    if (in_stream)
+        return buf_printf(out, ",\"grpc_code\":%u,\"http_code\":%u,\"http_status\":\"%s\"}}\n",
+                          code, status, http_status_text(status));
+    TRY(buf_append(out, BYTES_LIT(",\"error\":")));
+    TRY(wire_json_write_string(text, WIRE_JSON_GATEWAY, out));
+    return buf_append(out, BYTES_LIT("}"));
+}
+
 static void exchange_fail(struct request *self, unsigned code, struct bytes text)
 {
     struct buf body;
     buf_init(&body, 0);
     bool in_stream = self->streaming || (self->method && self->method->server_streams);
-    struct bytes quoted = arena_copy(&self->arena, text);
-    err e = buf_printf(&body, "%s{\"code\":%u,\"message\":", in_stream ? "{\"error\":" : "", code);
-    if (err_ok(e))
-        e = wire_json_write_string(quoted, WIRE_JSON_GATEWAY, &body);
-    if (err_ok(e))
-        e = buf_append(&body, in_stream ? BYTES_LIT("}}\n") : BYTES_LIT("}"));
-    CHECK(err_ok(e));
+    CHECK(err_ok(error_put(&body, code, arena_copy(&self->arena, text), in_stream)));
     if (self->streaming) {
         http_response_body(self->exchange, buf_bytes(&body));
         http_response_end(self->exchange);

@@ -182,7 +182,6 @@ static err range_passes(struct mvcc_range *self, const struct mvcc_view *view,
 {
     const struct mvcc_range_options *options = &self->options;
     bool by_create = options->min_create_revision || options->max_create_revision;
-    state->has_meta |= options->skip_lease && state->version;
     if (options->keys_only || by_create)
         TRY(mvcc_view_fill(view, state, &self->fault));
     *ret_passes = true;
@@ -286,14 +285,15 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
 /* ── Runs of keys ─────────────────────────────────────────────────────────────────────────────── */
 
 /* Fields of mvccpb.KeyValue. */
-enum { KV_KEY = 1, KV_CREATE, KV_MOD, KV_VERSION };
+enum { KV_KEY = 1, KV_CREATE, KV_MOD, KV_VERSION, KV_LEASE = 6 };
 
 static size_t kv_size(size_t key_bytes, const struct mvcc_head *head)
 {
     return wire_message_field_size(KV_KEY, key_bytes) +
            wire_varint_field_size(KV_CREATE, (uint64_t)head->create) +
            wire_varint_field_size(KV_MOD, (uint64_t)head->main) +
-           wire_varint_field_size(KV_VERSION, (uint64_t)head->version);
+           wire_varint_field_size(KV_VERSION, (uint64_t)head->version) +
+           wire_varint_field_size(KV_LEASE, (uint64_t)head->lease);
 }
 
 static void kv_put(uint8_t *at, const struct tree_node *leaf, unsigned slot,
@@ -304,7 +304,8 @@ static void kv_put(uint8_t *at, const struct tree_node *leaf, unsigned slot,
     tree_key_write(leaf, slot, at);
     at = wire_put_varint_field(at + key_bytes, KV_CREATE, (uint64_t)head->create);
     at = wire_put_varint_field(at, KV_MOD, (uint64_t)head->main);
-    wire_put_varint_field(at, KV_VERSION, (uint64_t)head->version);
+    at = wire_put_varint_field(at, KV_VERSION, (uint64_t)head->version);
+    wire_put_varint_field(at, KV_LEASE, (uint64_t)head->lease);
 }
 
 /* How many keys after the last item are in its leaf, in the span and below the limit. */

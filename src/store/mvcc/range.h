@@ -61,9 +61,6 @@ struct mvcc_range_options {
     int64_t min_mod_revision, max_mod_revision, min_create_revision,
         max_create_revision; /* 0: none */
     bool keys_only;          /* items carry has_meta, the value is never read */
-    /* Items' leases may be given as 0. A key that changes during the walk then costs no read of its
-     * old record; on a slow disk, writers would add those faster than the walk makes them. */
-    bool skip_lease;
     bool count_only;
     bool skip_count; /* self->count is not wanted (compares, streams) */
     /* A hint from an earlier page: at this seq there are known_count keys from known_from (at or

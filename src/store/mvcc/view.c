@@ -112,9 +112,8 @@ static uint64_t view_start_above(const struct mvcc_head *head, uint64_t s)
     return low < head->rung_count ? head->rungs[low] : head->seq;
 }
 
-/* Goes back from a change above s, and counts *version down at each step. *ret_found false: the key
- * had no change up to s. */
-static err view_go_back(const struct mvcc_view *self, uint64_t above, uint64_t s, int64_t *version,
+/* Goes back from a change above s. *ret_found false: the key had no change up to s. */
+static err view_go_back(const struct mvcc_view *self, uint64_t above, uint64_t s,
                         struct revlog_row *ret_row, bool *ret_found, struct revlog_fault *fault)
 {
     struct revlog_row row;
@@ -127,7 +126,6 @@ static err view_go_back(const struct mvcc_view *self, uint64_t above, uint64_t s
             *ret_found = false;
             return OK;
         }
-        *version -= *version > 0;
         e = revlog_row(self->log, prev, &row, fault);
         /* A change that cleaning dropped was dead at the floor, and the floor is at or below s. */
         if (err_is(e, ERR_NOT_FOUND) && prev <= s) {
@@ -165,16 +163,11 @@ err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head
     }
     struct revlog_row row;
     bool found;
-    uint64_t above = view_start_above(head, s);
-    int64_t version = above == head->seq ? head->version : 0;
-    TRY(view_go_back(self, above, s, &version, &row, &found, fault));
+    TRY(view_go_back(self, view_start_above(head, s), s, &row, &found, fault));
     *ret_found = found && !row.death;
     if (*ret_found)
-        *ret_state = (struct mvcc_state){.seq = row.seq,
-                                         .main = row.main,
-                                         .blob_bytes = row.blob_bytes,
-                                         .create = version ? head->create : 0,
-                                         .version = version};
+        *ret_state =
+            (struct mvcc_state){.seq = row.seq, .main = row.main, .blob_bytes = row.blob_bytes};
     return OK;
 }
 

@@ -53,7 +53,7 @@ struct mvcc_state {
     uint32_t blob_bytes; /* of the stored KeyValue */
     bool has_meta;       /* the next three are set (they always are where the head itself shows) */
     int64_t create;
-    int64_t version; /* if this is not 0, it and create are set even without has_meta */
+    int64_t version;
     int64_t lease;
 };
 

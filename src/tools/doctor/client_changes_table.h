@@ -28,10 +28,6 @@ CHANGE(WITH_AUTH, "3.5.33, 3.6.14, 3.7.1",
 CHANGE(WITH_AUTH, "3.4.25, 3.5.8", "a permission with an empty key or an inverted range is refused",
        "scripts that set up roles", "Correct the range.")
 CHANGE(ALWAYS, "3.6.0",
-       "a JSON error has no text in `error`, and a stream's error has `code` for `grpc_code`",
-       "Patroni before 3.3.9, 4.0.8 and 4.1.1, which mistakes some errors, and scripts with curl",
-       "Upgrade Patroni first. In scripts, read `message` and `code`.")
-CHANGE(ALWAYS, "3.6.0",
        "a JSON request is refused if it is `null`, repeats a field or has a line break in base64",
        "scripts that build their requests", "Send `{}` for an empty request, and use `base64 -w0`.")
 CHANGE(ALWAYS, "3.5.0",
@@ -40,8 +36,6 @@ CHANGE(ALWAYS, "3.5.0",
 CHANGE(ALWAYS, "3.5.0", "the member list needs a quorum if etcdctl or a Go client from 3.5 on asks",
        "scripts that run `etcdctl member list` in an outage, and Portworx's kvdb",
        "Add `--consistency=s`, or `WithSerializable` in a Go client from 3.6 on.")
-CHANGE(ALWAYS, "3.7.0", "a range with `keys_only` leaves out `lease`",
-       "programs that find leases with `get --keys-only` or `WithKeysOnly`", "Read the values too.")
 CHANGE(ALWAYS, "3.4.38, 3.5.24, 3.6.6",
        "a watch from a negative revision is cancelled as compacted",
        "clients that send -1 for the oldest revision", "Send 1, or 0 for new events only.")

@@ -151,7 +151,7 @@ def reports_no_downgrade_as_canceled(etcd):
             wait_for(lambda m=member: try_post(m, "maintenance/downgrade", {"action": CANCEL})[0] == 200, "a version")
         with left_alone(cluster, has_noticed=False) as alone:
             answer = try_post(alone, "maintenance/downgrade", {"action": CANCEL})
-            assert answer == (503, {"code": 14, "message": TIMED_OUT}), answer
+            assert answer == (503, {"code": 14, "message": TIMED_OUT, "error": TIMED_OUT}), answer
 
 
 def http_put(member, key, headers=""):

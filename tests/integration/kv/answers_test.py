@@ -217,14 +217,14 @@ def gaps(binary):
 
 
 def keys_alone(binary):
-    """A list of keys alone is the whole list without values and leases, whatever lies between its plain keys."""
+    """A list of keys alone is the whole list without values, whatever lies between its plain keys."""
     def key(n):
         return b"k%05d" % n + b"x" * {1: 250, 2: 251, 3: 1100}.get(n % 401, n % 23)
 
     def check(**options):
         whole, alone = (client.get(key(5), keys_only=keys_only, **options) for keys_only in (False, True))
         for kv in whole.kvs:
-            kv.value, kv.lease = b"", 0
+            kv.value = b""
         assert alone == whole, options
 
     with Cluster(binary, flags=["--max-txn-ops=10000"]) as cluster:

@@ -94,22 +94,7 @@ def settle(name, request, response):
         response.leases.extend(rpc.LeaseStatus(ID=i) for i in ids)
     else:
         settle_ties(request, response)
-        without_leases(request, response)
     return times
-
-
-def without_leases(request, response):
-    """keys_only: 3.7 leaves the lease out, 3.4 fills it in."""
-    if isinstance(request, rpc.RangeRequest) and request.keys_only:
-        for kv in response.kvs:
-            kv.lease = 0
-    if isinstance(request, rpc.TxnRequest):
-        ops = request.success if response.succeeded else request.failure
-        for op, answer in zip(ops, response.responses):
-            which = op.WhichOneof("request")
-            if which in ("request_range", "request_txn"):
-                without_leases(getattr(op, which),
-                               getattr(answer, which.replace("request", "response")))
 
 
 def differ(n, seed, name, request, theirs, ours):

@@ -38,7 +38,7 @@ def paths_and_bad_json():
                 ("[]", "proto: syntax error (line 1:1): unexpected token ["), ('{"key":', "unexpected EOF"),
                 (" ", "etcdserver: key is not provided")):
             status, answer, _ = ask(member, "POST", "/v3/kv/range", body)
-            assert (status, json.loads(answer)) == (400, {"code": 3, "message": message}), answer
+            assert (status, json.loads(answer)) == (400, {"code": 3, "message": message, "error": message}), answer
 
 
 def health_watch():
@@ -122,7 +122,8 @@ def without_a_quorum():
         lines = ask(member, "POST", "/v3/watch", '{"create_request":%s}' % KEY, {"Grpc-Timeout": "50m"})[1]
         assert json.loads(lines.splitlines()[-1])["error"]["code"] == 4
         for call in calls:
-            assert call.result()[:2] == (504, b'{"code":4,"message":"context deadline exceeded"}')
+            assert call.result()[:2] == (
+                504, b'{"code":4,"message":"context deadline exceeded","error":"context deadline exceeded"}')
 
 
 def a_learner_among_the_endpoints():

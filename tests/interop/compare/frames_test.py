@@ -130,6 +130,11 @@ def json_frames(theirs, ours):
             assert seen == expected and "end" in seen, (call.__name__, path, requests[0], seen, expected)
 
 
+def without_lone_lease(fields):
+    """etcd 3.7 gives none for a key without its value. The test lease-history compares ours with 3.4's."""
+    return {name: value for name, value in fields.items() if name != "lease" or "value" in fields}
+
+
 def long_json_answers(theirs, ours):
     """They are one chunk, or have a length. The values have each kind of base64's padding."""
     everything = {"key": b64("a"), "range_end": b64("z")}
@@ -139,7 +144,7 @@ def long_json_answers(theirs, ours):
         for member in theirs, ours:
             _, *chunks = framing.json_http1(member, "/v3/kv/" + path, json.dumps(request).encode())
             assert len(chunks) == 1, (member.binary, request, list(map(len, chunks)))
-            answers.append(json.loads(chunks[0]) | {"header": None})
+            answers.append(json.loads(chunks[0], object_hook=without_lone_lease) | {"header": None})
         assert answers[0] == answers[1], request
 
 

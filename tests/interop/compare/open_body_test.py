@@ -13,6 +13,7 @@ import sys
 
 from harness import foreign, http2
 from harness.certificates import make_certificates
+from harness.client import as_etcd_3_7
 from harness.cluster import Cluster
 from harness.gateway import create, enable_users, post, put
 from harness.verdict import run_cases
@@ -32,7 +33,7 @@ class Post:
                 return "end"
             self.text += more
         line, self.text = self.text.split(b"\n", 1)
-        return json.loads(line, object_hook=lambda o: o.get("revision") if "member_id" in o else o)
+        return json.loads(line, object_hook=lambda o: o.get("revision") if "member_id" in o else as_etcd_3_7(o))
 
     def ask(self, message):
         self.send(json.dumps(message).encode() + b"\n")

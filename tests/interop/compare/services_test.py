@@ -19,6 +19,7 @@ import time
 from google.protobuf import json_format
 
 from harness import foreign, raw, schema
+from harness.client import as_etcd_3_7
 from harness.cluster import Cluster, free_ports, http_get
 from harness.verdict import leave
 from harness.waiting import PATIENCE_S, wait_for
@@ -73,7 +74,7 @@ class Side:
         answers = []
         with connection.getresponse() as response:
             for line in response:
-                answer = json.loads(line)
+                answer = json.loads(line, object_hook=as_etcd_3_7)
                 if response.status != 200:
                     return answers, (response.status, plain_text(json.dumps(answer, ensure_ascii=False)))
                 answers.append(answer.get("result", answer))
@@ -97,6 +98,13 @@ def joined(answers):
     """A streamed range as one answer: each server cuts it in its own places."""
     parts = [answer["range_response"] for answer in answers]
     return [dict(parts[-1], kvs=[kv for part in parts for kv in part.get("kvs", [])])] if parts else []
+
+
+def without_leases(value):
+    """etcd 3.7 gives none for keys without their values. The test lease-history compares ours with 3.4's."""
+    if isinstance(value, dict):
+        return {key: without_leases(inner) for key, inner in value.items() if key != "lease" or "value" in value}
+    return [without_leases(item) for item in value] if isinstance(value, list | tuple) else value
 
 
 def operations(txn):
@@ -130,6 +138,7 @@ class Round:
         method = self.methods[name]
         if self.user not in ("root", "nobody"):
             drop_reversed_ends(request)
+        hides_leases = "keys_only: true" in str(request)
         is_last = is_last or (lambda answer: name in NEVER_ENDING)
         if method.gateway_paths and self.random.random() < 0.5:
             path, request = self.random.choice(method.gateway_paths), self.requests.as_json(request, may_spoil)
@@ -138,6 +147,8 @@ class Round:
             results = [side.grpc(method, request, self.user, is_last) for side in self.sides]
         theirs, ours = [(side.comparable(name, joined(answers) if name == "RangeStream" else answers), error)
                         for side, (answers, error) in zip(self.sides, results, strict=True)]
+        if hides_leases:
+            theirs, ours = without_leases(theirs), without_leases(ours)
         if theirs != ours:
             raise Unequal("%s as %s: %s\ntheirs: %s\nours:   %s" % (
                 name, self.user, " ".join(str(request).split()), theirs, ours))

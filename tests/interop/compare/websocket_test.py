@@ -15,6 +15,7 @@ from websocket import ABNF
 
 from harness import foreign
 from harness.certificates import make_certificates
+from harness.client import as_etcd_3_7
 from harness.cluster import Cluster
 from harness.gateway import b64, create, enable_users, post, put
 from harness.verdict import run_cases
@@ -40,7 +41,7 @@ class Socket(websocket.WebSocket):
         assert frame.fin and not frame.data.endswith(b"\n")  # Vitastor joins no fragments
         if frame.opcode != ABNF.OPCODE_TEXT:
             return ABNF.OPCODE_MAP[frame.opcode], int.from_bytes(frame.data[:2], "big")
-        return json.loads(frame.data, object_hook=lambda o: o.get("revision") if "member_id" in o else o)
+        return json.loads(frame.data, object_hook=lambda o: o.get("revision") if "member_id" in o else as_etcd_3_7(o))
 
     def ask(self, message):
         self.send(json.dumps(message))

@@ -170,7 +170,7 @@ def young_member_without_a_leader(args):
         member, other = cluster.members
         member.v2("PUT", "/k", value=1)
         report = cluster.preflight(member, "--client-cert-auth")
-        assert report.has("ok", "start", "would take over") and report.has("warn", "change", "keys_only"), report
+        assert report.has("ok", "start", "would take over") and report.has("warn", "change", "a JSON request"), report
         for change in ("any origin", "common name"):
             assert report.has("warn", "change", change) == (args.version == "3.3"), report
         cluster.halt(kill=True)

@@ -363,8 +363,7 @@ static void assert_item(struct history *self, struct mvcc_range *range,
     if (range->item.has_meta) {
         assert_int_equal(range->item.create, change->create);
         assert_int_equal(range->item.version, change->version);
-        if (!range->options.skip_lease)
-            assert_int_equal(range->item.lease, change->lease);
+        assert_int_equal(range->item.lease, change->lease);
     }
     if (range->options.target == MVCC_TARGET_KEY && below(self, 2))
         assert_true(bytes_equal(mvcc_range_key(range), kv.key));
@@ -444,7 +443,6 @@ static void ask_something(struct history *self, bool go_on)
         .count_only = below(self, 5) == 0,
         .skip_count = below(self, 6) == 0,
     };
-    options.skip_lease = options.keys_only && options.order != MVCC_ORDER_ASCEND;
     if (below(self, 3) == 0) {
         options.min_mod_revision = below(self, 2) ? 0 : any_revision(self);
         options.max_mod_revision = below(self, 2) ? 0 : any_revision(self);
