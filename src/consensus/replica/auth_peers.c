@@ -72,6 +72,8 @@ void auth_peers_update(struct replica *self)
     for (size_t i = 0; i < members->count; i++) {
         const struct member *member = &members->members[i];
         struct replica_peer *known = peer_health_find(self, member->id);
+        standing->may_have_etcd |=
+            member->id != self->member_id && !(known && known->auth.has_reported);
         if (!known)
             continue;
         struct auth_peer *peer = &known->auth;
@@ -87,6 +89,7 @@ void auth_peers_update(struct replica *self)
         missed_enabling |= peer->report.enabled && !own.enabled;
     }
     size_t voters = membership_voter_count(members);
+    standing->may_have_etcd |= standing->with_etcd;
     standing->differs = ahead.count > 0;
     standing->incomplete = voters_ahead > voters / 2 ||
                            (missed_enabling && !auth_user_find(&own, BYTES_LIT(AUTH_ROOT)));

@@ -59,6 +59,7 @@ struct auth_standing {
     bool with_etcd_3_3;  /* likewise */
     bool with_etcd_3_6;  /* members of etcd 3.6 or later have been heard */
     bool with_etcd;      /* likewise, of any version */
+    bool may_have_etcd;  /* that, or a member has not been heard since this one started */
 };
 
 /* Rule 7. The caller stores them whenever a view has a new history_version. */

@@ -299,7 +299,8 @@ static void read_after_barrier(struct request *request, const struct replica_rep
 /* Before 3.4.44, 3.5.30 and 3.6.11, etcd checks nothing in nested transactions, and a member that
  * did not propose an entry drops its ranges first. It would so apply a transaction that we refuse
  * for its old auth revision. Without a comparison the failure branch never runs, so it gets one of
- * the nested changes, which etcd does check. */
+ * the nested changes, which etcd does check. That is done in every cluster, because a member that
+ * has been down since this one started may run etcd. */
 static void make_etcd_check_author(struct request *request)
 {
     Etcdserverpb__TxnRequest txn =
@@ -321,7 +322,7 @@ static void make_etcd_check_author(struct request *request)
 static void propose_txn(struct request *request)
 {
     kv_spare_v2(request, (ProtobufCMessage *)(uintptr_t)request->message);
-    if (request->access.caller.is_beside_etcd && request->access.caller.revision)
+    if (request->access.caller.revision)
         make_etcd_check_author(request);
     propose_request(request, FIELD_TXN, txn_done);
 }

@@ -85,7 +85,7 @@ err access_check(struct request *request, const struct replica_view *view, enum 
         return ERR_AUTH_STATE_INCOMPLETE;
     TRY(identify(request, view));
     request->access.caller.is_fenced = v2_fence_applies(request, view);
-    request->access.caller.is_beside_etcd = view->auth_standing.with_etcd;
+    request->access.caller.is_beside_etcd = view->auth_standing.may_have_etcd;
     TRY(auth_decide(&view->auth, caller, rule, message));
     /* The caller's JWT knows of a change that this view lacks, which may have been a revocation. */
     if (view->auth.enabled && caller->revision > view->auth.revision &&

@@ -16,7 +16,7 @@ struct auth_caller {
      * request for keys fails if it is old, because the identity may have been withdrawn since. */
     uint64_t revision;
     bool is_fenced; /* off the keys of the v2 API (front/v2_fence.h); never at apply */
-    /* etcd will judge the request too (permission_tree.h). Never at apply, which must not depend on
+    /* etcd may judge the request too (permission_tree.h). Never at apply, which must not depend on
      * the peers that a member has heard. */
     bool is_beside_etcd;
 };

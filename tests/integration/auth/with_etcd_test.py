@@ -110,6 +110,34 @@ def overtaken_writes_land_once_or_nowhere(ours, theirs, version):
             expect([number_of(kv, 4) for number, kv, _ in found if number == 2], [1, 1])
 
 
+def a_member_that_is_down_may_run_etcd(ours, theirs, version):
+    """Members that have restarted without it have never heard it, and it applies their entries later."""
+    with Cluster([ours, ours, theirs], flags=FLAGS + ["--election-timeout=3000"]) as cluster, ThreadPoolExecutor(2) as pool:
+        own, second, other = cluster.members
+        wait_version(own, version)
+        lock_up(own).add_user("team", (READWRITE, "m"), (READWRITE, "team/", "team0"), (READWRITE, "z"))
+        for member in other, own, second:
+            member.kill()
+        for member in own.start(), second.start():
+            member.wait_healthy()
+        root = Caller(own).log_in("root")
+        move_leader([root, root.at(second)], root)
+        team = root.log_in("team")
+        team.error("KV/Txn", None, message(None, message("z", "v")), message(message("z", "a")))  # an inverted range
+        calls, logged = own.calls("Txn"), log_start(own).count(b"root")
+        second.signal(signal.SIGSTOP)
+        try:
+            changed = pool.submit(root.must, "Auth/RoleAdd", "overtaking")
+            wait_for(lambda: log_start(own).count(b"root") > logged, "the change is in the log")
+            sent = pool.submit(team.must, "KV/Txn", None, message(None, None, None, field(2, message(None, message("team/k")))))
+            wait_for(lambda: own.calls("Txn") == calls + 1, "the write is admitted")
+        finally:
+            second.signal(signal.SIGCONT)
+        changed.result(), sent.result()
+        other.start().wait_healthy()
+        expect(*(Caller(member).log_in("root").names("KV/Range", "a", "\0") for member in (other, own)))
+
+
 def ranges_of_any_shape(ours, theirs, version):
     """Both members apply a transaction, or neither does. With an inverted range, all of a user's permissions count."""
     rng, letters, outcomes = random.Random(1), "abcdefghijklmnopqrstuvwx", set()
@@ -206,6 +234,7 @@ def main(ours, etcdutl, version):
     one_cluster(ours, theirs, version)
     ranges_of_any_shape(ours, theirs, version)
     overtaken_writes_land_once_or_nowhere(ours, theirs, version)
+    a_member_that_is_down_may_run_etcd(ours, theirs, version)
     if version == "3.7":
         inverted_range_without_etcd(ours)
     if version not in ("3.3", "3.7"):  # 3.3 has no HS256
