@@ -1,5 +1,6 @@
 /* The log's files: the spare, the cut from one segment to the next, the end of old ones. */
 #include "base/bug.h"
+#include "base/err_system.h"
 #include "wal/log_internal.h"
 
 #include "base/check.h"
@@ -177,7 +178,7 @@ static void spare_work(struct io_job *job)
     if (err_ok(e)) {
         self->spare_file = file;
         atomic_store(&self->spare_state, LOG_SPARE_READY);
-    } else if (err_is(e, ERR_DISK_FULL) || err_is(e, ERR_LIMIT)) {
+    } else if (err_is(e, ERR_DISK_FULL) || err_lacks_descriptor(e)) {
         atomic_store(&self->spare_state, LOG_SPARE_NO_ROOM);
     } else {
         log_fatal(self, "making a spare segment", LOG_SPARE_NAME, e);
@@ -315,7 +316,7 @@ err log_files_cut(struct wal_log *self)
     char from[WAL_NAME_BYTES], to[WAL_NAME_BYTES];
     int file;
     err e = fresh_file(self, from, &file);
-    if (!err_ok(e) && !err_is(e, ERR_DISK_FULL) && !err_is(e, ERR_LIMIT))
+    if (!err_ok(e) && !err_is(e, ERR_DISK_FULL) && !err_lacks_descriptor(e))
         log_fatal(self, "making a segment", from, e);
     TRY(e);
 

@@ -182,7 +182,7 @@ void log_thread_wake(void *ctx);
 bool log_files_fit(const struct wal_log *self, uint64_t bytes);
 MUST err log_files_grow(struct wal_log *self, uint64_t bytes);
 /* Closes the open segment, whose bytes are all synced, and opens the next one.
- * Fails: ERR_DISK_FULL, ERR_LIMIT (no descriptor), nothing changed then; all else is fatal. */
+ * Fails: ERR_DISK_FULL, a lack of descriptors, nothing changed then; all else is fatal. */
 MUST err log_files_cut(struct wal_log *self);
 /* Call before the plan is written. If small writes reach a part of the segment that was only
  * allocated, this writes zeros ahead of them. Fails: as io_write. */

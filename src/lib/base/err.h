@@ -61,7 +61,7 @@ const char *err_text(err e);
 const char *err_name(err e);
 /* The gRPC status code that the wire carries for this error (0..16). */
 int err_grpc_code(err e);
-/* The errno that a failed system call stands for: ENOSPC and EDQUOT -> ERR_DISK_FULL,
- * EACCES and EPERM -> ERR_ACCESS, EROFS -> ERR_READ_ONLY, ENOENT -> ERR_NOT_FOUND, others ERR_IO.
- */
+/* ENOSPC and EDQUOT -> ERR_DISK_FULL, EACCES and EPERM -> ERR_ACCESS, EROFS -> ERR_READ_ONLY,
+ * ENOENT -> ERR_NOT_FOUND, EIO and its kin -> ERR_IO. Any other errno keeps the system's own text.
+ * base/err_system.h says what each means for a file. */
 err err_from_errno(int number);

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/err_system.h"
 #include "base/secret.h"
 
 #include <errno.h>
@@ -478,7 +479,7 @@ void log_init(const struct log_config *config)
     self.stopping = false;
     self.running = true;
     memset(self.rates, 0, sizeof(self.rates));
-    CHECK(pthread_create(&self.thread, NULL, writer_run, NULL) == 0);
+    err_exit_if(pthread_create(&self.thread, NULL, writer_run, NULL), "start a thread");
     pthread_mutex_unlock(&self.mutex);
     log_set_level(config->level);
 }

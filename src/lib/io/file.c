@@ -77,9 +77,6 @@ static err error_of(int number)
         return ERR_NOT_FOUND;
     case EXDEV:
         return ERR_CROSS_DEVICE;
-    case EMFILE:
-    case ENFILE:
-        return ERR_LIMIT;
     default:
         return err_from_errno(number);
     }
@@ -191,7 +188,8 @@ static err read_aligned(int fd, size_t block, uint8_t *to, size_t len, uint64_t 
     /* Not from the heap: glibc keeps a freed block in the arena of each worker that has read. */
     uint8_t *memory =
         mmap(NULL, chunk + block, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    CHECK(memory != MAP_FAILED);
+    if (memory == MAP_FAILED)
+        return error_of(errno);
     uint8_t *bounce = memory + (block - (uintptr_t)memory % block);
     size_t done = 0;
     err e = OK;
@@ -222,7 +220,8 @@ static err read_direct(int file, void *to, size_t len, uint64_t offset, size_t *
 {
     int fd = open_direct(file);
     if (fd < 0)
-        return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : ERR_UNSUPPORTED;
+        return errno == EMFILE || errno == ENFILE || errno == ENOMEM ? error_of(errno)
+                                                                     : ERR_UNSUPPORTED;
     err e = ERR_UNSUPPORTED;
     for (size_t block = DEVICE_BLOCK_BYTES_MIN;
          block <= DIRECT_READ_BYTES_MAX && err_is(e, ERR_UNSUPPORTED); block *= 4)
@@ -362,7 +361,11 @@ static err real_list(void *ctx, int dir, struct io_names *ret_names)
     if (fd < 0)
         return error_of(errno);
     DIR *stream = fdopendir(fd);
-    CHECK(stream);
+    if (!stream) {
+        err e = error_of(errno);
+        (void)close(fd);
+        return e;
+    }
     struct io_names names = {0};
     size_t len = 0;
     err e = names_collect(stream, &names.text, &len, &names.count);

@@ -16,10 +16,10 @@
  *  4. `read_device` answers what the device holds, not what the page cache claims, and leaves
  *     nothing else in the cache either. `peek_device` answers the same, and spares the cache.
  *
- * Errors: ERR_DISK_FULL, ERR_ACCESS, ERR_NOT_FOUND, ERR_EXISTS, ERR_LIMIT (no descriptor is left),
- * ERR_CORRUPT (open for reading: the name is of a FIFO, a device or, without IO_DIRECTORY, a
- * directory), ERR_LOCKED (lock only), ERR_UNSUPPORTED (allocate only), ERR_CROSS_DEVICE (rename
- * only), else ERR_IO. EINTR never comes out.
+ * Errors: ERR_EXISTS, ERR_CORRUPT (open for reading: the name is of a FIFO, a device or, without
+ * IO_DIRECTORY, a directory), ERR_LOCKED (lock only), ERR_UNSUPPORTED (allocate only),
+ * ERR_CROSS_DEVICE (rename only), else as err_from_errno. base/err_system.h says what those mean
+ * for the file. EINTR never comes out.
  * Thread: any; the real table has no state. A call blocks as long as the disk does. */
 #pragma once
 

@@ -2,7 +2,9 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "base/err_system.h"
 
+#include <errno.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -26,7 +28,7 @@ static void grow(struct page_runs *self)
 {
     uint8_t *map =
         mmap(NULL, MAP_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    CHECK(map != MAP_FAILED);
+    err_exit_if(map == MAP_FAILED ? errno : 0, "map memory");
     (void)madvise(map, MAP_BYTES, MADV_NOHUGEPAGE); /* a huge page would fill the unused ones */
     self->maps = array_grow(self->maps, self->map_count, &self->map_cap, sizeof(map));
     self->maps[self->map_count++] = map;

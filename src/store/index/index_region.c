@@ -1,7 +1,9 @@
 #include "index/index_region.h"
 
 #include "base/check.h"
+#include "base/err_system.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -23,7 +25,7 @@ uint8_t *index_region_map(bool is_huge)
     const size_t bytes = INDEX_REGION_BYTES;
     uint8_t *map =
         mmap(NULL, 2 * bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    CHECK(map != MAP_FAILED);
+    err_exit_if(map == MAP_FAILED ? errno : 0, "map memory");
     /* Keep the highest aligned part. It usually adjoins the last region, and the mappings merge. */
     size_t after = (uintptr_t)map % bytes;
     uint8_t *region = map + bytes - after;

@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/err_system.h"
 #include "base/pages.h"
 #include "io/resources.h"
 #include "storage/storage_internal.h"
@@ -18,7 +19,7 @@ bool store_check(struct storage_store *self, err e, const char *what, const char
 {
     if (err_ok(e))
         return false;
-    if (!err_is(e, ERR_DISK_FULL) && !err_is(e, ERR_LIMIT))
+    if (!err_is(e, ERR_DISK_FULL) && !err_lacks_descriptor(e))
         store_fatal(self, what, file, e);
     return true;
 }

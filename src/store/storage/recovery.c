@@ -19,6 +19,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/crc.h"
+#include "base/err_system.h"
 #include "base/number.h"
 #include "base/pages.h"
 #include "storage/storage_internal.h"
@@ -429,7 +430,10 @@ static err rows_read(struct storage_store *store, const struct segment *segment)
         uint32_t n = pages - page < ROW_PAGES_READ ? pages - page : ROW_PAGES_READ;
         size_t wanted = (size_t)n * SEGMENT_ROW_PAGE_BYTES, got = 0;
         uint64_t from = SEGMENT_ROW_HEADER_BYTES + (uint64_t)page * SEGMENT_ROW_PAGE_BYTES;
-        if (!err_ok(io_read(store->fs, file, part, wanted, from, &got)) || got != wanted)
+        e = io_read(store->fs, file, part, wanted, from, &got);
+        if (err_may_pass(e))
+            break;
+        if (e.code || got != wanted)
             e = ERR_CORRUPT; /* also where the disk gives nothing back */
         else
             e = segment_row_check_pages(segment, page, bytes_of(part, wanted));

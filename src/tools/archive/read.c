@@ -2,6 +2,7 @@
 #include "archive/read.h"
 
 #include "base/check.h"
+#include "base/err_system.h"
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -59,7 +60,7 @@ static void fetcher_start(struct fetcher *self, struct fetch *fetch, size_t firs
     archive_init(&self->archive, objects_place(fetch->archive->objects),
                  &(struct objects_settings){.stop = &fetch->stop});
     CHECK(sem_init(&self->may_fetch, 0, 1) == 0 && sem_init(&self->has_fetched, 0, 0) == 0);
-    CHECK(pthread_create(&self->thread, NULL, fetcher_main, self) == 0);
+    err_exit_if(pthread_create(&self->thread, NULL, fetcher_main, self), "start a thread");
 }
 
 static void fetcher_done(struct fetcher *self)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/err_system.h"
 #include "job/job.h"
 
 #include <errno.h>
@@ -68,7 +69,7 @@ static void run_child(const void *ctx, int64_t (*step)(const void *ctx), int64_t
 void *child_process_share(size_t bytes)
 {
     void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(memory != MAP_FAILED);
+    err_exit_if(memory == MAP_FAILED ? errno : 0, "map memory");
     return memory;
 }
 

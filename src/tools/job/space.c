@@ -1,6 +1,7 @@
 #include "job/space.h"
 
 #include "base/check.h"
+#include "base/err_system.h"
 #include "base/log.h"
 #include "base/size.h"
 #include "config/service_settings.h"
@@ -179,7 +180,7 @@ void space_guard_start(struct space_guard *self)
         return;
     self->first_free_bytes = disk_of(&self->space).free_bytes;
     atomic_store(&self->is_running, true);
-    CHECK(pthread_create(&self->thread, NULL, guard_main, self) == 0);
+    err_exit_if(pthread_create(&self->thread, NULL, guard_main, self), "start a thread");
 }
 
 void space_guard_done(struct space_guard *self)

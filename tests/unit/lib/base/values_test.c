@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/crc.h"
 #include "base/duration.h"
+#include "base/err_system.h"
 #include "base/number.h"
 #include "base/prng.h"
 
@@ -41,7 +42,13 @@ static void err_names_what_the_system_says(void **state)
     assert_err(err_from_errno(EPERM), ERR_ACCESS);
     assert_err(err_from_errno(ENOENT), ERR_NOT_FOUND);
     assert_err(err_from_errno(EIO), ERR_IO);
-    assert_err(err_from_errno(EBADF), ERR_IO);
+    assert_err(err_from_errno(EUCLEAN), ERR_IO);
+    assert_false(err_may_pass(ERR_IO) || err_may_pass(ERR_NOT_FOUND) || err_may_pass(OK));
+    static const int passing[] = {ENOMEM, ESTALE, EMFILE, ENFILE, ETIMEDOUT, ENOTCONN};
+    for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++) {
+        assert_true(err_may_pass(err_from_errno(passing[i])));
+        assert_string_equal(err_text(err_from_errno(passing[i])), strerror(passing[i]));
+    }
 }
 
 static err fails_on_odd(int n)

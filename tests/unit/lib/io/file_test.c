@@ -4,6 +4,7 @@
 #include "base/map_guard.h"
 #include "io/marker.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -131,7 +132,8 @@ static void errors_have_names(void **state)
                ERR_EXISTS);
     assert_err(io_unlink(fs, f->dir, "none"), ERR_NOT_FOUND);
     assert_int_equal(symlinkat("x", f->dir, "link"), 0);
-    assert_err(io_open(fs, f->dir, "link", IO_READ, 0, &file), ERR_IO); /* never followed */
+    assert_err(io_open(fs, f->dir, "link", IO_READ, 0, &file),
+               err_from_errno(ELOOP)); /* never followed */
 }
 
 /* Its open would wait for a writer. */
