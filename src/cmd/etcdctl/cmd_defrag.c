@@ -16,7 +16,8 @@ static bool defrag(struct ctl *ctl, unsigned index)
     const struct client_request request = {
         .method = &client_maintenance_defragment,
         .message = &message.base,
-        .timeout_ms = ctl_timeout_ms(ctl),
+        .timeout_ms =
+            flag_given(&ctl->flags, "command-timeout") ? ctl_timeout_ms(ctl) : CLIENT_NO_TIMEOUT,
         .endpoint = (int)index,
     };
     const ProtobufCMessage *response = NULL;

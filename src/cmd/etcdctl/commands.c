@@ -370,7 +370,7 @@ static const struct command commands[] = {
      .use = "defrag [flags]",
      .brief = "Frees the disk space of compacted data",
      .more = "Defragments each endpoint in turn. Coracle keeps serving meanwhile; a member of etcd "
-             "does not.",
+             "does not. There is no time limit unless --command-timeout is given.",
      .group = GROUP_CLUSTER,
      .flags = defrag_flags,
      .options_bytes = sizeof(struct endpoint_options),

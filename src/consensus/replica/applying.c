@@ -213,8 +213,10 @@ static void normal_entry_finish(struct replica *self, const struct raft_entry *e
         if (!self->sweep.compaction_begin_ms)
             self->sweep.compaction_begin_ms = self->now_ms ? self->now_ms : 1;
     }
-    if (result->op.kind == STATE_ALARM)
+    if (result->op.kind == STATE_ALARM) {
         disk_alarm_applied(self, self->applying.entry_id);
+        relief_note_alarm(self, entry->data);
+    }
     if (result->op.kind == STATE_MEMBERS)
         own_history_read_id(self, entry);
     leases_applied(self, result);
@@ -361,7 +363,8 @@ static void note_compaction(struct replica *self)
 {
     if (!self->sweep.compaction_begin_ms)
         return;
-    metric_observe(&compaction_ms, (double)(self->now_ms - self->sweep.compaction_begin_ms));
+    self->sweep.compaction_took_ms = self->now_ms - self->sweep.compaction_begin_ms;
+    metric_observe(&compaction_ms, (double)self->sweep.compaction_took_ms);
     self->sweep.compaction_done_ms = self->now_ms;
     self->sweep.compaction_begin_ms = 0;
 }

@@ -31,7 +31,7 @@ struct sweep {
     unsigned owed_slices; /* that run before the next entry begins */
     uint64_t retry_ms;
     uint64_t compaction_begin_ms; /* of the compaction under way; 0: none */
-    uint64_t compaction_done_ms;
+    uint64_t compaction_done_ms, compaction_took_ms;
 };
 
 void applying_register_metrics(void);

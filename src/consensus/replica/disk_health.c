@@ -73,8 +73,10 @@ void disk_recall_alarms(struct replica *self)
             return;
         uint64_t action = number_in(entry.data, FIELD_ALARM, FIELD_ACTION);
         uint64_t member_id = number_in(entry.data, FIELD_ALARM, FIELD_MEMBER);
-        if (action == ACTION_ACTIVATE)
+        if (action == ACTION_ACTIVATE) {
             disk_alarm_applied(self, number_in(entry.data, FIELD_HEADER, FIELD_ID));
+            relief_note_alarm(self, entry.data);
+        }
         bytes += entry.data.len;
         raft_entries_unref(&entry, count);
         if (action == ACTION_DEACTIVATE && disk_alarm_is_raised(self, member_id))

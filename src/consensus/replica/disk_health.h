@@ -35,7 +35,8 @@ struct disk_health {
     bool unreadable; /* the store could not be read for a follower's snapshot */
 };
 
-/* At a start: finds out from the log which of the stored alarms are for a full disk. */
+/* At a start: finds out from the log which of the stored alarms are for a full disk, and
+ * which for the quota. */
 void disk_recall_alarms(struct replica *self);
 void disk_health_tick(struct replica *self);
 void disk_health_run(struct replica *self);

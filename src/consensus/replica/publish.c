@@ -70,6 +70,7 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .leases_expired = self->leases.expired,
         .compacted_count = mvcc_store_swept_count(state_store(self->state)),
         .compaction_done_ms = self->sweep.compaction_done_ms,
+        .compaction_took_ms = self->sweep.compaction_took_ms,
         .is_swept = mvcc_store_is_swept(state_store(self->state)),
         .learners = self->settings.learners,
         .learner_places = learners_places(self),

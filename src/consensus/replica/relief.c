@@ -12,6 +12,7 @@
 #define FUTILE_PERCENT 1
 #define GROWTH_PERCENT 2  /* ends a pause */
 #define FULL_PERCENT   98 /* with less space, the next few writes would raise the alarm again */
+#define AMPLE_PERCENT  90 /* without the setting, nothing keeps the store from filling again */
 #define PAUSE_MS       (UINT64_C(10) * 60 * 1000)
 #define PAUSE_MS_MIN   UINT64_C(10000)
 #define LIFT_AFTER_MS  10000
@@ -180,6 +181,16 @@ static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
     arena_done(&arena);
 }
 
+void relief_note_alarm(struct replica *self, struct bytes request)
+{
+    struct relief *relief = &self->relief;
+    if (!disk_alarm_is_raised(self, self->member_id))
+        relief->alarm_cause = CAUSE_NONE;
+    else if (request_raises_no_space(request, self->member_id) &&
+             relief->alarm_cause != CAUSE_OTHER)
+        relief->alarm_cause = request_is_quota_alarm(request) ? CAUSE_QUOTA : CAUSE_OTHER;
+}
+
 static void wait_for_room(struct replica *self)
 {
     const struct replica_compaction *settings = &self->settings.compaction;
@@ -205,7 +216,13 @@ bool relief_holds_writes(const struct replica *self)
 /* Whose NOSPACE this member looks after; 0: nobody's. */
 static uint64_t alarmed_member(const struct replica *self)
 {
-    if (disk_alarm_is_raised(self, self->member_id))
+    bool is_own = disk_alarm_is_raised(self, self->member_id);
+    if (!self->settings.compaction.quota_percent)
+        return is_own && self->relief.alarm_cause == CAUSE_QUOTA &&
+                       in_use(self) < share_of_quota(self, AMPLE_PERCENT)
+                   ? self->member_id
+                   : 0;
+    if (is_own)
         return self->member_id;
     const struct alarms *alarms = state_alarms(self->state);
     for (size_t i = 0; self->leading && i < alarms->count; i++)
@@ -241,10 +258,12 @@ static void lift_alarm(struct replica *self)
 void relief_run(struct replica *self)
 {
     const struct replica_compaction *settings = &self->settings.compaction;
-    if (!settings->quota_percent || settings->quota_bytes <= 0)
+    if (settings->quota_bytes <= 0)
         return;
-    sample(self);
-    compact(self);
-    wait_for_room(self);
+    if (settings->quota_percent) {
+        sample(self);
+        compact(self);
+        wait_for_room(self);
+    }
     lift_alarm(self);
 }

@@ -20,6 +20,11 @@
  *     them. The member raises NOSPACE only if no room has come after three seconds, and the waiting
  *     writes then fail by that alarm. Otherwise one slow sync during a compaction would stop all
  *     writes for ten seconds.
+ *  6. Without the setting nothing is compacted, and a member lifts its NOSPACE only if the quota
+ *     alone has raised it, once a tenth of the quota is free. etcd's tools disarm it after a
+ *     defragmentation, which they skip because our files shrink by themselves. Any other alarm
+ *     stays, because people raise it by hand to stop writes. After a start, the cause is known only
+ *     if the log still has the entry.
  *
  * A part of struct replica; private to this folder. */
 #pragma once
@@ -45,6 +50,7 @@ struct relief {
     int64_t futile_bytes; /* in use then */
     bool told_full;       /* since the store was last below the low mark */
 
+    enum { CAUSE_NONE, CAUSE_QUOTA, CAUSE_OTHER } alarm_cause; /* of this member's NOSPACE */
     uint64_t raise_ms;   /* when waiting writes may raise the alarm; 0: they need not wait */
     uint64_t lift_ms;    /* when an alarm may be lifted; 0: none is due */
     uint64_t lifting_id; /* the member whose alarm it has proposed to lift; 0: none */
@@ -52,6 +58,9 @@ struct relief {
 
 /* At the beginning of each pass, because fast writers fill a small quota within a tick. */
 void relief_run(struct replica *self);
+/* Rule 6: the entry of an alarm was applied, or found in the log at a start. Among the entries
+ * since the alarm was last lifted, the order does not matter. */
+void relief_note_alarm(struct replica *self, struct bytes request);
 /* The bytes that can be written before the quota counts as full by rule 4. May be negative. */
 int64_t relief_free_bytes(const struct replica *self);
 /* Rule 5. */

@@ -57,8 +57,9 @@ struct replica_view {
     uint64_t leases_revoked;
     uint64_t leases_renewed;
     uint64_t leases_expired;
-    uint64_t compacted_count;       /* changes that compactions have let go */
-    uint64_t compaction_done_ms;    /* when the last one had done so; 0: none since the start */
+    uint64_t compacted_count;    /* changes that compactions have let go */
+    uint64_t compaction_done_ms; /* when the last one had done so; 0: none since the start */
+    uint64_t compaction_took_ms;
     bool is_swept;                  /* no compaction has work left */
     struct learner_report learners; /* this member's settings */
     unsigned learner_places;        /* learners that could be added now */

@@ -126,7 +126,7 @@ static void take_log(struct core *self, uint64_t now_ms)
         }
         struct wal_log_batch *batch = LIST_ENTRY(reply, struct wal_log_batch, reply);
         struct append_extra *extra = batch->owner;
-        event_log_sync(batch->sync_ns);
+        event_log_sync(batch->sync_ns, self->config.warning_apply_ns);
         replica_log_done(self->config.replica, batch->id, now_ms);
         if (extra && extra->release_index)
             wal_log_release(self->config.log, extra->release_index);
@@ -143,6 +143,8 @@ static void watch_store(struct core *self, const struct storage_store_status *st
     self->store_full = status->disk_full;
     if (status->fault.seq && !self->store_fault) {
         revlog_note_damage(config->revlog, &status->fault);
+        if (status->fault_is_unread)
+            repair_note_read_error(&self->repair);
         config->notice(config->ctx, CORE_STORE_FAULT, &status->fault);
     }
     self->store_fault = status->fault.seq != 0;
@@ -168,7 +170,8 @@ static void take_store(struct core *self, uint64_t now_ms)
         if (status.scrubbed)
             take_scrubbed(self, &status.scrub, now_ms);
         if (status.cleaned)
-            defragment_cleaned(&self->defragment, self->config.replica, self->config.mvcc, now_ms);
+            defragment_cleaned(&self->defragment, self->config.replica, self->config.mvcc,
+                               status.cleaning_result, now_ms);
     }
 }
 
@@ -197,7 +200,7 @@ static void take_batch(struct core *self, struct front_batch *batch, uint64_t no
     if (batch->lease_count)
         replica_ask_leases(replica, batch->leases, batch->lease_count, now_ms);
     for (unsigned i = 0; i < batch->defragment_count; i++)
-        defragment_ask(&self->defragment, replica, batch->defragments[i], now_ms);
+        defragment_ask(&self->defragment, replica, self->config.mvcc, batch->defragments[i]);
     give_back(self, batch);
 }
 
@@ -360,20 +363,19 @@ bool core_pass(struct core *self, uint64_t now_ms, uint64_t *ret_deadline_ms)
     if (BUG(clock_before_requests) && !self->requests)
         core_collect(self);
     take_fronts(self, now_ms);
-    uint64_t defragment_ms = defragment_tick(&self->defragment, self->config.replica,
-                                             self->config.store, self->config.mvcc, now_ms);
     if (repair_tick(&self->repair, now_ms))
         scrub_check_log(&self->scrub);
     if (self->repair.has_lost_pages)
         scrub_note_finding(&self->scrub, now_ms);
     uint64_t scrub_ms = scrub_tick(&self->scrub, now_ms);
-    uint64_t own_ms = scrub_ms < defragment_ms ? scrub_ms : defragment_ms;
     uint64_t begin_ns = clock_mono_ns();
     const struct replica_effects *effects = replica_pass(self->config.replica, now_ms);
     watch_apply(self, effects, begin_ns);
     bool more = effects->more;
-    *ret_deadline_ms = effects->deadline_ms < own_ms ? effects->deadline_ms : own_ms;
+    *ret_deadline_ms = effects->deadline_ms < scrub_ms ? effects->deadline_ms : scrub_ms;
     carry_out(self, effects);
+    defragment_tick(&self->defragment, self->config.replica, self->config.store, self->config.mvcc,
+                    self->store_full, now_ms);
     return more;
 }
 

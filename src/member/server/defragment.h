@@ -1,8 +1,11 @@
-/* Defragments the store at a client's request, without stopping anything. The store's thread seals
- * the open segment and, between its other work, cleans segments that are more than 5 % dead. The
- * client is answered when that is done, or after DEFRAGMENT_ANSWER_MS while the work goes on.
+/* Defragments the store at a client's request, without stopping anything. The client is answered
+ * when no file of the store holds a value that had been compacted before its request. The work goes
+ * on if the client gives up.
  *
- *     asked ──a running compaction has finished its sweep──> store ──cleaned──> answered
+ *     asked ──those compactions are swept──> the store rewrites its files ──cleaned──> answered
+ *
+ * A sweep waits for slow readers, and for a sync. A full disk may never get to that sync, so there
+ * the store first frees what it can.
  *
  * Thread: the core's. */
 #pragma once
@@ -11,28 +14,30 @@
 #include "replica/replica.h"
 #include "storage/storage.h"
 
-#define DEFRAGMENT_ANSWER_MS   2000
 #define DEFRAGMENT_WAITING_MAX 64
 
 struct defragment {
-    uint64_t waiting[DEFRAGMENT_WAITING_MAX]; /* tokens */
+    struct defragment_request {
+        uint64_t token;
+        uint64_t compact_seq;          /* what must be swept first */
+    } waiting[DEFRAGMENT_WAITING_MAX]; /* oldest first */
     unsigned waiting_count;
-    bool waits; /* for a compaction's marks */
+    unsigned served_count; /* the first so many are answered when the store is done */
     bool runs;
-    uint64_t answer_ms; /* those who wait are answered by then */
+    bool has_run_early; /* for a full disk, since a request last came */
     uint64_t begin_ms;
     struct mvcc_space before;
 };
 
 /* Once, before threads start. */
 void defragment_register_metrics(void);
-void defragment_ask(struct defragment *self, struct replica *replica, uint64_t token,
-                    uint64_t now_ms);
-/* The store says `cleaned`. */
+void defragment_ask(struct defragment *self, struct replica *replica, const struct mvcc_store *mvcc,
+                    uint64_t token);
+/* The store says `cleaned`, with this result. */
 void defragment_cleaned(struct defragment *self, struct replica *replica,
-                        const struct mvcc_store *mvcc, uint64_t now_ms);
-/* Call in each pass. Begins a waiting defragmentation, and answers clients that have waited long
- * enough. Returns the time by which to call again, or UINT64_MAX. */
-uint64_t defragment_tick(struct defragment *self, struct replica *replica,
-                         struct storage_store *store, const struct mvcc_store *mvcc,
-                         uint64_t now_ms);
+                        const struct mvcc_store *mvcc, err result, uint64_t now_ms);
+/* Begins a waiting defragmentation. Call it after each pass, once the store has been told how far
+ * the sweep has come. */
+void defragment_tick(struct defragment *self, const struct replica *replica,
+                     struct storage_store *store, const struct mvcc_store *mvcc, bool is_disk_full,
+                     uint64_t now_ms);

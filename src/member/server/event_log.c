@@ -264,18 +264,27 @@ void event_log_snapshot(uint64_t bytes, const char *version)
          LOG_STR("size", size), LOG_STR("storage-version", version));
 }
 
-void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index)
+static void tell_slow_apply(uint64_t took_ns, uint64_t limit_ns, const char *request)
 {
-    char request[48];
     member_metrics_slow_apply();
-    (void)snprintf(request, sizeof(request), "index:%llu", (unsigned long long)index);
     LOGW("apply request took too long", LOG_NS("took", (int64_t)took_ns),
          LOG_NS("expected-duration", (int64_t)limit_ns), LOG_STR("prefix", ""),
          LOG_STR("request", request), LOG_PROBLEM("slow-request"));
 }
 
-void event_log_sync(uint64_t took_ns)
+void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index)
 {
+    char request[48];
+    (void)snprintf(request, sizeof(request), "index:%llu", (unsigned long long)index);
+    tell_slow_apply(took_ns, limit_ns, request);
+}
+
+/* etcd's apply waits for the disk, so scripts and alerts find a slow disk by slow applies. Here the
+ * writes wait for this sync before they are applied. */
+void event_log_sync(uint64_t took_ns, uint64_t apply_limit_ns)
+{
+    if (apply_limit_ns && took_ns > apply_limit_ns)
+        tell_slow_apply(took_ns, apply_limit_ns, "wal:fdatasync");
     if (took_ns > SLOW_SYNC_NS)
         LOGW("slow fdatasync", LOG_NS("took", (int64_t)took_ns),
              LOG_NS("expected-duration", SLOW_SYNC_NS), LOG_PROBLEM("slow-disk"));
@@ -386,6 +395,7 @@ static void watch_compaction(struct member_watch *self, const struct replica_vie
         return;
     self->compact_revision = view->mvcc->compact_revision;
     LOGI("finished scheduled compaction", LOG_INT("compact-revision", self->compact_revision),
+         LOG_NS("took", (int64_t)view->compaction_took_ms * NS_PER_MS),
          LOG_INT("current-db-size-bytes", view->size_bytes),
          LOG_INT("current-db-size-in-use-bytes", view->size_in_use_bytes));
     if (view->compaction_done_ms) /* otherwise it happened before this start */

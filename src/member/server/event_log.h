@@ -27,7 +27,7 @@ void event_log_snapshot(uint64_t bytes, const char *version);
 /* A pass of the core, or an entry that took several; index: of the last one applied. */
 void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index);
 /* Warns if this fdatasync of the write-ahead log was slow. */
-void event_log_sync(uint64_t took_ns);
+void event_log_sync(uint64_t took_ns, uint64_t apply_limit_ns);
 
 /* What was seen of the views so far, so that each change is logged once. */
 struct member_watch {

@@ -246,6 +246,8 @@ err life_assemble(struct life *self, const char **ret_reason)
     TRY(open_peer_bridge(self));
     make_corruption_checks(self);
     TRY(wal_log_start(self->boot.log));
+    int64_t quota_bytes = self->config.settings->replica.compaction.quota_bytes;
+    storage_store_set_quota(self->boot.store.storage, quota_bytes > 0 ? (uint64_t)quota_bytes : 0);
     if (getenv("CORACLE_TEST_HOLD_CLEANING"))
         storage_store_hold_cleaning(self->boot.store.storage);
     if (getenv("CORACLE_TEST_NO_PRELOAD"))

@@ -161,14 +161,19 @@ static void drop_log(struct repair *self)
 }
 
 /* The round that is under way may have passed these pages already, so only the next one counts. */
+void repair_note_read_error(struct repair *self)
+{
+    if (self->config.is_allowed && !self->config.has_lost_dead_bits)
+        self->has_lost_pages = self->store_has_finding = self->round_has_finding = true;
+}
+
 static void note_lost_pages(struct repair *self)
 {
     uint64_t faults = map_guard_faults();
     if (faults == self->page_faults || !revlog_is_damaged(self->store, NULL))
         return;
     self->page_faults = faults;
-    if (self->config.is_allowed && !self->config.has_lost_dead_bits)
-        self->has_lost_pages = self->store_has_finding = self->round_has_finding = true;
+    repair_note_read_error(self);
 }
 
 bool repair_tick(struct repair *self, uint64_t now_ms)

@@ -71,6 +71,8 @@ bool repair_tick(struct repair *self, uint64_t now_ms);
 void repair_note_log_checked(struct repair *self);
 /* Call after each pass, which may have read a damaged entry. */
 void repair_note_log_reads(struct repair *self);
+/* The store's damage is a read that the disk has failed, and may be over. */
+void repair_note_read_error(struct repair *self);
 /* A slice of the scrub has come back. */
 void repair_note_slice(struct repair *self, const struct io_scrub_report *report, bool is_of_log);
 /* The scrub has been through all files. If nothing was found, an earlier repair is called off. */

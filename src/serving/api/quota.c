@@ -32,7 +32,7 @@ bool quota_admits(struct request *request, int64_t cost)
         return false;
     }
     uint64_t id = front_next_id(front);
-    struct bytes alarm = request_alarm(&request->arena, id, view->member_id, ALARM_NOSPACE, true);
+    struct bytes alarm = request_quota_alarm(&request->arena, id, view->member_id);
     uint8_t *at = front_propose(front, request, id, alarm.len, refused);
     memcpy(at, alarm.data, alarm.len);
     return false;

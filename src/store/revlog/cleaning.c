@@ -96,6 +96,22 @@ bool cleaning_pick(const struct segment_table *table, const struct cleaning_limi
     return found;
 }
 
+bool cleaning_has_dead_value(const struct segment *segment)
+{
+    return atomic_load(&segment->dead->bytes[MVCC_PUT]) ||
+           atomic_load(&segment->dead->bytes[MVCC_BUCKET_PUT]);
+}
+
+bool cleaning_plan_one(const struct segment_table *table, unsigned index,
+                       const struct cleaning_limits *limits, struct cleaning_plan *ret_plan)
+{
+    struct use use = use_of(table->segments[index], limits);
+    if (!use.due && !cleaning_has_dead_value(table->segments[index]))
+        return false;
+    *ret_plan = (struct cleaning_plan){index, 1, use.waste};
+    return true;
+}
+
 void cleaning_run_init(struct cleaning_run *self, const struct segment_table *table,
                        const struct cleaning_plan *plan, const struct cleaning_limits *limits)
 {
@@ -141,7 +157,7 @@ struct bytes cleaning_run_window(const struct cleaning_run *self, uint64_t budge
     if (self->row == segment_row_count(from))
         return BYTES_NONE;
     const struct segment_row *row = segment_row_at(from, self->row);
-    /* At least half of a due segment is dead. */
+    /* Half of a due segment is usually dead. */
     return pages_part(from->map, (uint64_t)row->offset8 * 8,
                       mvcc_record_bytes(row->blob_bytes) + 2 * budget_bytes);
 }

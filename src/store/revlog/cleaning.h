@@ -33,7 +33,7 @@ struct cleaning_limits {
     uint64_t segment_bytes;             /* a result should not be larger */
     uint64_t small_bytes;               /* a fuller segment is not rewritten just to merge it */
     uint64_t drop_up_to[SEGMENT_KINDS]; /* by kind: dead records with a greater seq stay */
-    unsigned dead_percent; /* share at which a segment is due: 50, or 5 to defragment */
+    unsigned dead_percent;              /* share at which a segment is due */
     /* For a full disk: pick only the oldest segment that is due. That needs the least room, because
      * it has the fewest older dead bits to save, and deletions that must stay are the newest. */
     bool oldest_only;
@@ -50,6 +50,13 @@ struct cleaning_plan {
  * Returns false if there is none. */
 bool cleaning_pick(const struct segment_table *table, const struct cleaning_limits *limits,
                    struct cleaning_plan *ret_plan);
+
+/* Whether the segment holds a value that is marked dead. Tombstones hold none. */
+bool cleaning_has_dead_value(const struct segment *segment);
+/* For a defragmentation: plans to rewrite the segment at `index` alone. Returns false if it is not
+ * due and has no dead value. */
+bool cleaning_plan_one(const struct segment_table *table, unsigned index,
+                       const struct cleaning_limits *limits, struct cleaning_plan *ret_plan);
 
 /* A cleaning in progress. */
 struct cleaning_run {

@@ -20,11 +20,15 @@ enum {
     FIELD_HEADER = 100,
     FIELD_CLUSTER_VERSION = 1300,
     FIELD_MEMBER_ATTRIBUTES = 1301,
+    FIELD_FOR_QUOTA = 20001, /* our own, which etcd skips; 20000 is in replica/own_history.c */
     HEADER_ID = 1,
     HEADER_USERNAME = 2,
     HEADER_AUTH_REVISION = 3,
     WRITE_KEY = 1, /* of PutRequest and DeleteRangeRequest */
     REVOKE_ID = 1,
+    ALARM_ACTION = 1,
+    ALARM_MEMBER = 2,
+    ALARM_TYPE = 3,
     TXN_COMPARE = 1,
     COMPARE_KEY = 3,
 };
@@ -141,6 +145,30 @@ struct bytes request_alarm(struct arena *arena, uint64_t request_id, uint64_t me
     alarm.memberid = member_id;
     alarm.alarm = (Etcdserverpb__AlarmType)type;
     return wrapped(arena, FIELD_ALARM, wire_encode_arena(&alarm.base, arena), request_id);
+}
+
+struct bytes request_quota_alarm(struct arena *arena, uint64_t request_id, uint64_t member_id)
+{
+    struct bytes alarm = request_alarm(arena, request_id, member_id, ALARM_NOSPACE, true);
+    size_t len = alarm.len + wire_varint_field_size(FIELD_FOR_QUOTA, 1);
+    uint8_t *data = arena_alloc_bytes(arena, len);
+    memcpy(data, alarm.data, alarm.len);
+    (void)wire_put_varint_field(data + alarm.len, FIELD_FOR_QUOTA, 1);
+    return bytes_of(data, len);
+}
+
+bool request_is_quota_alarm(struct bytes request)
+{
+    return wire_field_find(request, FIELD_FOR_QUOTA, WIRE_VARINT).value != 0;
+}
+
+bool request_raises_no_space(struct bytes request, uint64_t member_id)
+{
+    struct bytes alarm = wire_field_find(request, FIELD_ALARM, WIRE_BYTES).bytes;
+    return wire_field_find(alarm, ALARM_ACTION, WIRE_VARINT).value ==
+               ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
+           wire_field_find(alarm, ALARM_MEMBER, WIRE_VARINT).value == member_id &&
+           wire_field_find(alarm, ALARM_TYPE, WIRE_VARINT).value == ALARM_NOSPACE;
 }
 
 struct bytes request_lease_revoke(struct arena *arena, uint64_t request_id, int64_t lease_id,

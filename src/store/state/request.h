@@ -46,6 +46,11 @@ struct bytes request_cluster_version(struct arena *arena, uint64_t request_id,
 /* Entry data that raises an alarm of this member, or ends it; lies in the arena. */
 struct bytes request_alarm(struct arena *arena, uint64_t request_id, uint64_t member_id,
                            enum alarm_type type, bool raise);
+/* The same for the NOSPACE of a member that has reached its quota. The entry says so, which tells
+ * it from an alarm that somebody has raised by hand. */
+struct bytes request_quota_alarm(struct arena *arena, uint64_t request_id, uint64_t member_id);
+bool request_is_quota_alarm(struct bytes request);
+bool request_raises_no_space(struct bytes request, uint64_t member_id);
 
 /* Entry data that revokes a lease, and that notes what remains of some; they lie in the arena.
  * While authentication is enabled, members refuse to revoke a lease with keys without `as_root`. */

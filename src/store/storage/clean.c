@@ -14,14 +14,21 @@
  * one page at a time. */
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/err_system.h"
 #include "base/pages.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define DEAD_PERCENT            50
-#define DEAD_PERCENT_DEFRAGMENT 5
+#define DEAD_PERCENT 50
+/* etcd's alert fires if the files reach 95 % of the quota. Under random overwrites this share keeps
+ * live keys of two thirds of the quota below that, for a quarter more writes. Doing so for 72 %
+ * would cost 30 % more. */
+#define DEAD_PERCENT_NEAR_QUOTA 35
+#define NEAR_QUOTA_PERCENT      85
+#define READ_TRIES              10 /* then the member exits with the system's reason */
+#define READ_RETRY_NS           (200 * NS_PER_MS)
 #define CARRY_BYTES_A_ROW       4  /* 65,536 rows a slice */
 #define LAG_SEGMENTS            16 /* less than this is no reason to hurry */
 /* Slices of work for each slice that is written, at most. Freeing a slice's room takes one to copy
@@ -87,15 +94,13 @@ static void ahead_close(struct storage_store *self)
     clean->ahead.bytes = NULL;
 }
 
-/* Ends cleaning until it is due again, and answers a request to defragment. */
-static void stop(struct storage_store *self)
+/* Ends cleaning until it is due again, and a defragmentation with this result. */
+static void stop(struct storage_store *self, err result)
 {
     ahead_close(self);
     self->clean.step = CLEAN_IDLE;
     self->clean.due = self->clean.borrows = false;
-    if (self->clean.defragment)
-        store_reply(self)->status.cleaned = true;
-    self->clean.defragment = false;
+    store_defragment_end(self, result);
 }
 
 /* Cleaning needs room before it frees any. It begins again in the room of a spare, if one is left.
@@ -103,7 +108,7 @@ static void stop(struct storage_store *self)
 static void no_room(struct storage_store *self)
 {
     if (!store_spare_remove(self)) {
-        stop(self);
+        stop(self, ERR_DISK_FULL);
         return;
     }
     ahead_close(self);
@@ -111,15 +116,38 @@ static void no_room(struct storage_store *self)
     self->clean.borrows = true;
 }
 
+static uint64_t size_bytes(const struct storage_store *self)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < self->segment_count; i++)
+        bytes += atomic_load_explicit(&self->segments[i]->end, memory_order_relaxed);
+    return bytes;
+}
+
+void storage_store_set_quota(struct storage_store *self, uint64_t quota_bytes)
+{
+    self->quota_bytes = quota_bytes;
+}
+
+static unsigned dead_percent(const struct storage_store *self)
+{
+    bool is_near =
+        self->quota_bytes && size_bytes(self) > self->quota_bytes / 100 * NEAR_QUOTA_PERCENT;
+    return is_near ? DEAD_PERCENT_NEAR_QUOTA : DEAD_PERCENT;
+}
+
 /* Picks the run that frees most. Returns false if there was nothing to do. */
 static bool start(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
-    bool asked = clean->defragment;
+    bool asked = self->defragment.runs;
+    if (clean->retry_ns && store_now_ns(self) < clean->retry_ns)
+        return false;
+    clean->retry_ns = 0;
     if (!clean->due)
         return false;
     if (clean->blocked) {
-        stop(self);
+        stop(self, ERR_CORRUPT);
         return asked;
     }
     struct cleaning_limits limits = {
@@ -129,20 +157,26 @@ static bool start(struct storage_store *self)
                        [MVCC_TOMBSTONE] = deletion_limit(self, self->floor),
                        [MVCC_BUCKET_PUT] = bucket_floor(self),
                        [MVCC_BUCKET_DELETE] = deletion_limit(self, bucket_floor(self))},
-        .dead_percent = clean->defragment ? DEAD_PERCENT_DEFRAGMENT : DEAD_PERCENT,
+        .dead_percent = dead_percent(self),
         .oldest_only = self->disk_full,
     };
     struct segment_table *table = table_of(self);
-    bool found = cleaning_pick(table, &limits, &clean->plan);
+    unsigned count = table->count;
+    bool found = cleaning_pick(table, &limits, &clean->plan) ||
+                 store_defragment_pick(self, table, limits, &clean->plan);
     if (found)
         cleaning_run_init(&clean->run, table, &clean->plan, &limits);
     free(table);
     if (!found) {
-        stop(self);
+        err e = store_defragment_reach(self, count);
+        if (err_ok(e) || err_is(e, ERR_AGAIN))
+            return err_ok(e);
+        stop(self, err_is(e, ERR_NOT_FOUND) ? OK : e);
         return asked; /* its reply is to go out */
     }
     clean->next = 0;
     clean->floor = self->floor;
+    clean->defragmentation = self->defragment.number;
     clean->step = CLEAN_SAVE_DEAD;
     return true;
 }
@@ -180,7 +214,7 @@ static void save_dead(struct storage_store *self)
     }
     store_dir_sync(self);
     if (clean->is_held)
-        stop(self);
+        stop(self, OK);
     else
         clean->step = CLEAN_COPY;
 }
@@ -260,6 +294,7 @@ static err output_publish(struct storage_store *self)
         store_fatal(self, "open", seg, e);
     store_files_of(result)->has_dead_file = has_dead;
     store_files_of(result)->saved_floor = clean->floor;
+    store_files_of(result)->defragmentation = clean->defragmentation;
     store_unmap(self, draft->map);
     segment_free(draft);
     segment_writer_done(&clean->writer);
@@ -268,7 +303,7 @@ static err output_publish(struct storage_store *self)
         store_files_of(clean->run.inputs[i])->obsolete = true;
     clean->result = result;
     ahead_close(self);
-    clean->came_count = 0;
+    clean->came_count = clean->failed_reads = 0;
     memset(clean->came, 0, sizeof(clean->came));
     clean->carry_row = 0;
     clean->borrows = false;
@@ -284,10 +319,9 @@ static err ahead_open(struct storage_store *self, unsigned input)
     segment_name_print(&clean->run.inputs[input]->name, ".seg", name);
     ahead_close(self);
     err e = io_open(self->fs, self->dir, name, IO_READ, 0, &clean->ahead.file);
-    if (err_is(e, ERR_NOT_FOUND))
-        return e;
-    if (store_check(self, e, "open", name)) /* any other refusal says nothing of the file's bytes */
-        return ERR_DISK_FULL;
+    if (err_is(e, ERR_IO)) /* of the directory, perhaps: it says nothing of the file's bytes */
+        store_fatal(self, "open", name, e);
+    TRY(e);
     clean->ahead.is_open = true;
     clean->ahead.bytes = malloc(store_slice_bytes(self));
     CHECK(clean->ahead.bytes != NULL);
@@ -323,17 +357,32 @@ static err read_ahead(struct storage_store *self)
 }
 
 /* Reports damaged bytes and stops cleaning. */
-static void blocked(struct storage_store *self)
+static void blocked(struct storage_store *self, err e)
 {
     struct store_clean *clean = &self->clean;
     const struct segment *bad = clean->run.inputs[clean->run.input];
     segment_fault_at(bad, clean->run.row, &store_reply(self)->status.fault);
+    store_reply(self)->status.fault_is_unread = err_is(e, ERR_IO);
     output_discard(self);
-    stop(self);
+    stop(self, ERR_CORRUPT);
     clean->blocked = true;
 }
 
-/* One slice of the copy. Damaged input stops cleaning; lack of space makes it begin again. */
+/* A member waits for descriptors as long as it takes, as it does for all files. */
+static void read_later(struct storage_store *self, err e)
+{
+    struct store_clean *clean = &self->clean;
+    char name[SEGMENT_NAME_BYTES];
+    segment_name_print(&clean->run.inputs[clean->run.input]->name, ".seg", name);
+    if (!err_lacks_descriptor(e) && ++clean->failed_reads == READ_TRIES)
+        store_fatal(self, "read", name, e);
+    output_discard(self);
+    ahead_close(self);
+    clean->step = CLEAN_IDLE;
+    clean->retry_ns = store_now_ns(self) + READ_RETRY_NS;
+}
+
+/* One slice of the copy. Damaged input stops cleaning; other errors make it begin again. */
 static void copy(struct storage_store *self)
 {
     struct store_clean *clean = &self->clean;
@@ -345,8 +394,11 @@ static void copy(struct storage_store *self)
     err e = read_ahead(self);
     if (err_ok(e))
         e = cleaning_run_copy(&clean->run, &clean->writer, store_slice_bytes(self));
-    if (!err_ok(e) && !err_is(e, ERR_DISK_FULL) && !err_is(e, ERR_LIMIT)) {
-        blocked(self);
+    if (e.code && !err_is(e, ERR_DISK_FULL)) {
+        if (err_may_pass(e))
+            read_later(self, e);
+        else
+            blocked(self, e);
         return;
     }
     if (err_ok(e))
@@ -420,11 +472,9 @@ uint64_t store_clean_slices_owed(struct storage_store *self)
     if (written < slice_bytes)
         return 0;
     clean->unpaid_bytes = 0;
-    uint64_t all = 0, dead = 0;
-    for (unsigned i = 0; i < self->segment_count; i++) {
-        all += atomic_load_explicit(&self->segments[i]->end, memory_order_relaxed);
+    uint64_t all = size_bytes(self), dead = 0;
+    for (unsigned i = 0; i < self->segment_count; i++)
         dead += segment_dead_bytes(self->segments[i]);
-    }
     bool lags = dead * 100 > all * DEAD_PERCENT && dead > LAG_SEGMENTS * store_segment_bytes(self);
     if (!lags || !clean->least_bytes || all < clean->least_bytes) {
         clean->least_bytes = all;
@@ -440,5 +490,5 @@ void store_clean_abandon(struct storage_store *self)
     if (self->clean.step == CLEAN_COPY)
         output_discard(self);
     if (self->clean.step != CLEAN_CARRY)
-        stop(self);
+        stop(self, ERR_STOPPED);
 }

@@ -4,6 +4,7 @@ storage_src = files(
   'build.c',
   'checkpoints.c',
   'clean.c',
+  'defragment.c',
   'dirs.c',
   'files.c',
   'flush.c',

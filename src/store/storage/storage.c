@@ -120,7 +120,7 @@ static bool take_jobs(struct storage_store *self)
             self->want_sync = true;
             break;
         case STORE_DEFRAGMENT:
-            self->want_defragment = true;
+            self->defragment.wanted = true;
             break;
         case STORE_SCRUB:
         case STORE_SCRUB_AND_MEND:
@@ -150,7 +150,7 @@ bool storage_store_begin(struct storage_store *self)
     if (self->disk_full)
         store_rooms_drop(self);
     if (!store_wants_write(self))
-        return any || self->want_sync || self->want_defragment;
+        return any || self->want_sync || self->defragment.wanted;
     uint64_t from_ns = store_now_ns(self);
     uint64_t before = self->written_seq, index_before = self->frame.index;
     bool full_before = self->disk_full;
@@ -164,20 +164,6 @@ bool storage_store_begin(struct storage_store *self)
     return any || room || moved;
 }
 
-/* Seals what is written, so that cleaning may take all of it. */
-static void defragment(struct storage_store *self)
-{
-    /* If there is no room to seal the open segment, the others are cleaned all the same. They may
-     * need the last spare for that. */
-    bool is_last_spare = self->disk_full && self->spare_count == 1;
-    if (self->is_open && self->writer.rows > 0 && !is_last_spare)
-        (void)store_roll(self, 0, &self->frame).code;
-    self->want_defragment = false;
-    self->clean.defragment = true;
-    self->clean.due = true;
-    store_reply(self)->status.defragmented = true;
-}
-
 void storage_store_finish(struct storage_store *self)
 {
     bool behind = store_wants_write(self); /* the rest comes with the next begin */
@@ -186,8 +172,8 @@ void storage_store_finish(struct storage_store *self)
         store_reply(self)->status.synced = true;
         self->want_sync = false;
     }
-    if (self->want_defragment && !behind)
-        defragment(self);
+    if (store_defragment_may_begin(self))
+        store_defragment_begin(self);
     if (self->scrub.wanted) {
         self->scrub.wanted = false;
         store_scrub_slice(self, &store_reply(self)->status.scrub);
@@ -261,7 +247,8 @@ static void sleep_until_woken(struct storage_store *self, bool retry)
     /* Wake up again to retry after a full disk, or to continue work that waits for another
      * thread or for the end of a rest. */
     bool again = retry || self->rest_to_ns || self->checkpoint.step != CHECKPOINT_IDLE ||
-                 self->clean.step != CLEAN_IDLE || self->spare_count < STORE_SPARES;
+                 self->clean.step != CLEAN_IDLE || self->clean.retry_ns ||
+                 self->spare_count < STORE_SPARES;
     uint64_t now_ns = clock_mono_ns(), wait_ns = RETRY_MS * UINT64_C(1000000);
     if (self->rest_to_ns > now_ns)
         wait_ns = self->rest_to_ns - now_ns;

@@ -103,6 +103,8 @@ MUST err storage_store_prepare(struct storage_store *self);
 void storage_store_loaded(struct storage_store *self, struct tail *tail);
 /* Before start. */
 void storage_store_set_source(struct storage_store *self, const struct checkpoint_source *source);
+/* Before start. Near this size, cleaning works harder. */
+void storage_store_set_quota(struct storage_store *self, uint64_t quota_bytes);
 /* For tests that damage files, before start: cleaning saves dead bits, but replaces no segment. */
 void storage_store_hold_cleaning(struct storage_store *self);
 /* For tests of cold reads, before start: the thread reads no values into the page cache. */
@@ -127,9 +129,9 @@ void storage_store_spill(struct storage_store *self, uint64_t seq);
 /* Asks to sync everything written so far, as is needed before a WAL snapshot record. A reply comes
  * even if nothing is new. */
 void storage_store_sync(struct storage_store *self);
-/* Defragment: seals what is written and cleans every segment of which more than 5 % is dead. A
- * reply with `defragmented` says that the sealing is done, a later one with `cleaned` that no such
- * segment is left, or that cleaning can go no further. */
+/* Seals what is written, and rewrites every segment that holds a dead value (defragment.c). A reply
+ * with `defragmented` says that it has begun, a later one with `cleaned` that it has ended. Ask for
+ * no other before. */
 void storage_store_defragment(struct storage_store *self);
 /* Checks the next slice of the store's files as the device has them (scrub.c). A reply with
  * `scrubbed` answers; ask for no other slice before. If may_mend, the store makes up for a damaged
@@ -147,15 +149,17 @@ struct storage_store_reply {
 /* What a reply says; all but the flags are cumulative. */
 struct storage_store_status {
     uint64_t written_seq;
-    uint64_t written_index;    /* of the newest frame that is written */
-    uint64_t synced_seq;       /* closed by the newest frame that is durable */
-    uint64_t synced_index;     /* of that frame */
-    bool disk_full;            /* no room for a further segment: the reserve is in use */
-    uint64_t disk_free_bytes;  /* 0: none, or unknown */
-    bool defragmented;         /* answers storage_store_defragment: sealed */
-    bool cleaned;              /* and cleaned */
-    bool synced;               /* answers storage_store_sync */
+    uint64_t written_index;   /* of the newest frame that is written */
+    uint64_t synced_seq;      /* closed by the newest frame that is durable */
+    uint64_t synced_index;    /* of that frame */
+    bool disk_full;           /* no room for a further segment: the reserve is in use */
+    uint64_t disk_free_bytes; /* 0: none, or unknown */
+    bool defragmented;        /* answers storage_store_defragment: begun */
+    bool cleaned;             /* and ended, with: */
+    err cleaning_result; /* ERR_DISK_FULL, ERR_CORRUPT or ERR_STOPPED if it could go no further */
+    bool synced;         /* answers storage_store_sync */
     struct revlog_fault fault; /* bad bytes that cleaning met (seq 0: none): it goes no further */
+    bool fault_is_unread;      /* the disk has failed to return them, and may do so later */
     bool scrubbed;             /* answers storage_store_scrub, with: */
     struct io_scrub_report scrub;
 };

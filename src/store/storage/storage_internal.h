@@ -31,6 +31,7 @@ struct store_files {
     uint64_t saved_floor;        /* of its .dead file; 0: none */
     uint64_t saved_bucket_floor; /* likewise; not known after a start */
     uint64_t saved_count;        /* so many bits, at least, that file has */
+    uint64_t defragmentation;    /* the number of the newest one when its cleaning began */
     bool has_dead_file;
     bool obsolete;   /* replaced by a cleaning: to be unlinked */
     bool dead_moved; /* its dead bits went on in the sealed segment */
@@ -85,12 +86,11 @@ struct store_checkpoint {
 enum store_clean_step { CLEAN_IDLE, CLEAN_SAVE_DEAD, CLEAN_COPY, CLEAN_CARRY };
 struct store_clean {
     enum store_clean_step step;
-    bool due;        /* something changed since nothing was found */
-    bool defragment; /* until nothing is found: 5 % is enough */
-    bool is_held;    /* see storage_store_hold_cleaning */
-    bool blocked;    /* damaged bytes were found; left for the operator */
-    bool borrows;    /* a spare was removed to make room for the next result */
-    unsigned next;   /* CLEAN_SAVE_DEAD: index of the older segment */
+    bool due;      /* something changed since nothing was found */
+    bool is_held;  /* see storage_store_hold_cleaning */
+    bool blocked;  /* damaged bytes were found; left for the operator */
+    bool borrows;  /* a spare was removed to make room for the next result */
+    unsigned next; /* CLEAN_SAVE_DEAD: index of the older segment */
     struct cleaning_plan plan;
     struct cleaning_run run;
     struct segment_writer writer;
@@ -103,13 +103,22 @@ struct store_clean {
         uint64_t offset; /* read up to here */
         uint8_t *bytes;
     } ahead;
-    uint64_t floor;         /* when it began */
-    struct segment *result; /* published, its inputs not yet all released */
+    unsigned failed_reads;           /* in a row, with errors that may pass */
+    uint64_t retry_ns;               /* after such a read; 0: none has failed */
+    uint64_t floor, defragmentation; /* when it began */
+    struct segment *result;          /* published, its inputs not yet all released */
     bool came[CLEANING_RUN_MAX];
     unsigned came_count;
     uint32_t carry_row;
     uint64_t unpaid_bytes; /* written since store_clean_slices_owed last looked */
     uint64_t least_bytes;  /* of the segments, since cleaning began to lag */
+};
+
+struct store_defragment {
+    bool wanted;
+    bool runs;
+    uint64_t number;   /* of the newest one, from 1 */
+    uint64_t last_seq; /* later changes are none of its business */
 };
 
 enum store_scrub_step { SCRUB_IDLE, SCRUB_RECORDS, SCRUB_ROWS, SCRUB_DEAD, SCRUB_CHECKPOINT };
@@ -182,8 +191,8 @@ struct storage_store {
     struct mvcc_frame want; /* ConfState owned */
     uint64_t want_seq;      /* records to write, with or without a frame */
     bool want_sync;
-    bool is_unhurried; /* the thread's last slice was of tombstones that no writer waits for */
-    bool want_defragment;
+    bool is_unhurried;    /* the thread's last slice was of tombstones that no writer waits for */
+    uint64_t quota_bytes; /* 0: none */
     uint64_t floor, bucket_floor;
 
     struct store_spare spares[STORE_SPARES];
@@ -208,6 +217,7 @@ struct storage_store {
     uint64_t checkpoint_seqs[2]; /* kept ones, newest first; 0: none */
     struct store_checkpoint checkpoint;
     struct store_clean clean;
+    struct store_defragment defragment;
     struct store_scrub scrub;
     struct {
         uint64_t seq;    /* in the segment that is being loaded; 0: finished */
@@ -332,6 +342,18 @@ uint64_t store_clean_slices_owed(struct storage_store *self);
 void store_clean_abandon(struct storage_store *self);
 /* Lets the inputs that came back go, carried over or not. */
 void store_clean_inputs_free(struct storage_store *self);
+
+/* defragment.c */
+bool store_defragment_may_begin(const struct storage_store *self);
+void store_defragment_begin(struct storage_store *self);
+/* Plans the next cleaning of a running defragmentation. Returns false if none is left. */
+bool store_defragment_pick(const struct storage_store *self, const struct segment_table *table,
+                           struct cleaning_limits limits, struct cleaning_plan *ret_plan);
+/* Brings the segments behind the first `count`, which cleaning may not take yet, within its reach.
+ * Fails: ERR_NOT_FOUND if they hold no dead value; ERR_AGAIN until a flush; ERR_DISK_FULL. */
+MUST err store_defragment_reach(struct storage_store *self, unsigned count);
+/* Answers a running defragmentation. */
+void store_defragment_end(struct storage_store *self, err result);
 
 /* scrub.c */
 void store_scrub_slice(struct storage_store *store, struct io_scrub_report *ret_report);

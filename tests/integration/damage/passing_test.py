@@ -96,6 +96,41 @@ def a_request_meets_a_read_error():
         assert Client(member).get(b"large").kvs[0].value == value
 
 
+def cleaning_meets(error, count):
+    """Yields the member once a compaction has made its cleaning read a file."""
+    with lone_member(".seg", ["--scrub-interval=1h"]) as (member, fault):
+        client = Client(member)
+        rot.settle(client, [member])
+        for name in b"a", b"b":
+            client.put(name, b"precious")
+            rot.settle(client, [member], 4)
+        fault.strike("pread64", FAILS, error, count=count)
+        client.compact(client.put(b"~filler").header.revision)
+        wait_for(lambda: fault.get("blow_struck"), "a read fails")
+        yield member
+
+
+def cleaning_repeats_a_failed_read():
+    for error in errno.ESTALE, errno.ENOMEM:
+        for member in cleaning_meets(error, 2):
+            wait_for(lambda member=member: Client(member).status().dbSize < 5_000_000, "the store shrinks")
+            assert rot.page(member, "/readyz")[0] == 200 and not member.log_lines("damaged")
+
+
+def cleaning_gives_up_with_the_systems_reason():
+    for member in cleaning_meets(errno.ESTALE, 1000):
+        member.wait_exit(1)
+        assert member.log_lines('"fatal"', os.strerror(errno.ESTALE)) and not member.log_lines("damaged")
+
+
+def the_member_restarts_after_cleaning_has_met_a_read_error():
+    for member in cleaning_meets(errno.EIO, 1):
+        member.wait_for_log("bad bytes")
+        member.wait_for_log("restarting")
+        wait_ready(member)
+        assert Client(member).get(b"a").kvs[0].value == b"precious"
+
+
 def the_alarm_corrupt_goes_with_its_member():
     with Cluster(ETCD, 3, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
         leader = wait_leader(cluster.members)
@@ -119,7 +154,9 @@ def the_alarm_corrupt_goes_with_its_member():
 
 
 CASES = [reads_fail_for_some_seconds, direct_reads_need_large_sectors_or_never_work, an_absent_file_cannot_be_damaged,
-         bad_bytes_become_good_again, a_request_meets_a_read_error, the_alarm_corrupt_goes_with_its_member]
+         bad_bytes_become_good_again, a_request_meets_a_read_error, cleaning_repeats_a_failed_read,
+         cleaning_gives_up_with_the_systems_reason, the_member_restarts_after_cleaning_has_met_a_read_error,
+         the_alarm_corrupt_goes_with_its_member]
 
 run_cases(CASES, only=sys.argv[3:])
 leave(0)

@@ -5,6 +5,7 @@ process_tests += [
   ['upkeep-relief', 'essential', [files('relief_test.py'), etcd_exe, disk_fault, 'one_key_under_a_watcher',
     'a_full_quota_lets_deletions_and_compactions_pass', 'each_byte_counts_once']],
   ['upkeep-relief-all', 'release', [files('relief_test.py'), etcd_exe, disk_fault]],
+  ['upkeep-defragment', 'ordinary', [files('defragment_test.py'), etcd_exe, etcdctl_exe, disk_fault]],
   ['upkeep-corruption', 'ordinary', [files('corruption_test.py'), etcd_exe]],
   ['upkeep-space', 'ordinary', [files('space_test.py'), etcd_exe, etcdctl_exe, 'a_stalled_range_is_refused',
     'a_stalled_write_is_not_reported_as_undone', 'a_stalled_snapshot_is_cut_off',

@@ -29,6 +29,8 @@ def life(clients, say):
     for client in clients:
         wait_for(client.alarms, "every member lists the alarm")
         say("alarms", {kind for _, kind in client.alarms()})
+    for member_id, kind in first.alarms():  # by hand too, or ours would end by itself on a slow machine
+        first.call("Alarm", rpc.AlarmRequest(action=1, memberID=member_id, alarm=kind))
     # The library's StatusResponse is older than the field `errors`, so look at the bytes.
     status = last.channel.unary_unary("/etcdserverpb.Maintenance/Status")(b"", timeout=PATIENCE_S)
     assert b"alarm:NOSPACE" in status, status

@@ -636,6 +636,72 @@ static void defragment_seals_and_cleans(void **state)
     free(fixture);
 }
 
+/* Without a quota if it is 0. */
+static uint64_t size_after_cleaning(uint64_t floor, uint64_t quota_bytes)
+{
+    struct fixture *fixture = fixture_new(16384);
+    struct revlog_sizes sizes;
+    storage_store_set_quota(fixture->store, quota_bytes);
+    fixture_changes(fixture, 1000);
+    sync_now(fixture);
+    fixture_sweep(fixture, floor);
+    fixture_run(fixture, true);
+    revlog_sizes(fixture->log, &sizes);
+    fixture_done(fixture);
+    free(fixture);
+    return sizes.size_bytes;
+}
+
+static void cleaning_works_harder_only_near_the_quota(void **state)
+{
+    unsigned smaller = 0;
+    for (uint64_t floor = 100; floor <= 600; floor += 50) {
+        uint64_t usual = size_after_cleaning(floor, 0);
+        assert_int_equal(size_after_cleaning(floor, 4 * usual), usual);
+        smaller += size_after_cleaning(floor, usual) < usual;
+    }
+    assert_true(smaller > 0);
+}
+
+/* A cleaning may be under way at its beginning, and changes and compactions never stop. */
+static void defragment_ends_and_leaves_no_value_that_was_dead(void **state)
+{
+    for (unsigned seed = 0; seed < 20; seed++) {
+        struct fixture *fixture = fixture_new(16384);
+        prng_init(&fixture->model.prng, seed);
+        fixture_changes(fixture, 1500);
+        sync_now(fixture);
+        fixture_sweep(fixture, 50 * seed);
+        for (unsigned i = 0; i < seed; i++) {
+            fixture_run(fixture, false);
+            (void)storage_store_work(fixture->store);
+        }
+        uint64_t floor = seed % 2 ? fixture->model.seq : 50 * seed + 30;
+        fixture_sweep(fixture, floor);
+        storage_store_defragment(fixture->store);
+        for (unsigned step = 1; !fixture->cleaned; step++) {
+            fixture_run(fixture, false);
+            (void)storage_store_work(fixture->store);
+            if (step % 4)
+                continue;
+            fixture_changes(fixture, 2);
+            sync_now(fixture);
+            fixture_sweep(fixture, fixture->model.floor + 2);
+        }
+        for (uint64_t seq = 1; seq <= floor; seq++) {
+            struct revlog_row row;
+            uint64_t follower = follower_of(fixture, seq);
+            if (fixture->model.changes[seq].kind == MVCC_PUT && follower && follower <= floor)
+                assert_true(err_is(revlog_row(fixture->log, seq, &row, NULL), ERR_NOT_FOUND));
+        }
+        fixture_run(fixture, true);
+        restart(fixture);
+        fixture_assert_log(fixture, fixture->model.seq);
+        fixture_done(fixture);
+        free(fixture);
+    }
+}
+
 /* Flips a bit in a record; its file's name is given back. */
 static void record_rots(const struct fixture *fixture, const struct segment *segment, uint32_t row,
                         char name[SEGMENT_NAME_BYTES])
@@ -808,6 +874,8 @@ int main(void)
         cmocka_unit_test(marks_above_the_reported_floor_are_not_copied),
         cmocka_unit_test(giant_segments_are_planned_by_what_stays),
         cmocka_unit_test(defragment_seals_and_cleans),
+        cmocka_unit_test(cleaning_works_harder_only_near_the_quota),
+        cmocka_unit_test(defragment_ends_and_leaves_no_value_that_was_dead),
         cmocka_unit_test(damaged_rows_are_made_anew),
         cmocka_unit_test(what_a_segment_has_lost_is_told),
         cmocka_unit_test(an_input_that_cannot_be_opened_for_want_of_room_is_no_damage),
