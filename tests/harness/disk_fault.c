@@ -9,10 +9,13 @@
  *                 long, or the process is killed before or behind it; or a write is forgotten: it
  *                 succeeds and never reaches the disk, of which the next sync or wait for
  *                 write-back tells once. What the file is to be without it is the test's to bring
- *                 about, once the process has ended: orders.forgotten says where */
+ *                 about, once the process has ended: orders.forgotten says where. With blow =
+ *                 AT_NEW_STACK, it is the first call on a file from a call stack not seen before */
 #include <dlfcn.h>
 #include <errno.h>
+#include <execinfo.h>
 #include <fcntl.h>
+#include <link.h>
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -77,6 +80,10 @@ const char fault_calls[] =
 #undef X
     ;
 
+#define AT_NEW_STACK 1000
+#define STACKS_MAX   2048
+#define STACK_DEPTH  8
+
 enum how { FAILS = 1, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE };
 
 struct forgotten {
@@ -99,6 +106,8 @@ struct orders {
     _Atomic int32_t blow_count; /* so many are struck then */
     _Atomic uint32_t blow_struck;
     struct forgotten forgotten;
+    _Atomic uint64_t stack;              /* the one that is being struck; 0: none yet */
+    _Atomic uint64_t stacks[STACKS_MAX]; /* those seen, also by earlier processes */
 };
 
 static struct orders *orders;
@@ -214,11 +223,69 @@ static bool concerns(enum call call, int fd, const char *path)
                                                       : is_ours(fd);
 }
 
+/* The first object is the program. Gives the range of its addresses. */
+static int find_program(struct dl_phdr_info *object, size_t size, void *ctx)
+{
+    uintptr_t *range = ctx;
+    range[0] = object->dlpi_addr;
+    for (unsigned i = 0; i < object->dlpi_phnum; i++)
+        if (object->dlpi_phdr[i].p_type == PT_LOAD)
+            range[1] = range[0] + object->dlpi_phdr[i].p_vaddr + object->dlpi_phdr[i].p_memsz;
+    return 1;
+}
+
+/* The same in each run of one program. */
+static uint64_t stack_hash(void)
+{
+    void *frames[4 * STACK_DEPTH];
+    uintptr_t range[2] = {0};
+    uint64_t hash = 1;
+    (void)dl_iterate_phdr(find_program, range);
+    int count = backtrace(frames, 4 * STACK_DEPTH);
+    for (int i = 0, depth = 0; i < count && depth < STACK_DEPTH; i++) {
+        uintptr_t at = (uintptr_t)frames[i];
+        if (at < range[0] || at >= range[1])
+            continue;
+        hash = (hash ^ (at - range[0])) * UINT64_C(1099511628211);
+        depth++;
+    }
+    return hash | 1;
+}
+
+/* Chooses the first new stack after blow_spare others. */
+static bool is_chosen_stack(enum call call, int fd, const char *path)
+{
+    bool is_of_descriptors = orders->blow_with == EMFILE || orders->blow_with == ENFILE;
+    if (call >= AT_accept4 || (is_of_descriptors && call != AT_openat64) ||
+        !concerns(call, fd, path))
+        return false;
+    uint64_t hash = stack_hash(), none = 0;
+    if (atomic_load(&orders->stack))
+        return atomic_load(&orders->stack) == hash;
+    for (unsigned i = 0; i < STACKS_MAX; i++) {
+        uint64_t seen = 0;
+        if (atomic_compare_exchange_strong(&orders->stacks[i], &seen, hash))
+            return atomic_fetch_sub(&orders->blow_spare, 1) <= 0 &&
+                   atomic_compare_exchange_strong(&orders->stack, &none, hash);
+        if (seen == hash)
+            return false;
+    }
+    abort();
+}
+
+static bool is_chosen(enum call call, int fd, const char *path)
+{
+    uint32_t blow = orders ? atomic_load(&orders->blow) : AT_NONE;
+    if (blow == AT_NEW_STACK)
+        return is_chosen_stack(call, fd, path);
+    return blow == call && concerns(call, fd, path) &&
+           atomic_fetch_sub(&orders->blow_spare, 1) <= 0;
+}
+
 /* What befalls this call; 0: nothing. Where it fails errno is set. */
 static enum how struck(enum call call, int fd, const char *path)
 {
-    if (!orders || atomic_load(&orders->blow) != call || !concerns(call, fd, path) ||
-        atomic_fetch_sub(&orders->blow_spare, 1) > 0)
+    if (!is_chosen(call, fd, path))
         return 0;
     if (atomic_fetch_sub(&orders->blow_count, 1) <= 0) {
         atomic_store(&orders->blow, AT_NONE);

@@ -10,12 +10,14 @@ from harness.programs import preloading
 
 WRITE, SYNC, ALLOCATE, FETCH = 1, 2, 4, 8
 FAILS, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE = range(1, 7)
-LAYOUT = struct.Struct("=IIIiII64s" + "IIIiiI" + "IIQQQQ")
+LAYOUT = struct.Struct("=IIIiII64s" + "IIIiiI" + "IIQQQQ" + "8x16384x")
+AT_NEW_STACK = 1000
 OFFSETS = {"stall": 0, "fail": 4, "fail_with": 8, "spare": 12, "met": 16, "stalled": 20,
            "blow": 88, "blow_how": 92, "blow_with": 96, "blow_spare": 100,
            "blow_count": 104, "blow_struck": 108, "forgotten": 112, "told": 116, "device": 120,
-           "inode": 128, "from": 136, "to": 144}
-CODES = {"spare": "=i", "blow_spare": "=i", "blow_count": "=i", "device": "=Q", "inode": "=Q", "from": "=Q", "to": "=Q"}
+           "inode": 128, "from": 136, "to": 144, "stack": 152}
+CODES = {"spare": "=i", "blow_spare": "=i", "blow_count": "=i", "device": "=Q", "inode": "=Q", "from": "=Q", "to": "=Q",
+         "stack": "=Q"}
 
 
 def calls_of(library):
@@ -62,6 +64,12 @@ class Orders:
         self.set(blow=0)
         self.set(blow_struck=0, blow_how=how, blow_with=number, blow_spare=spare,
                  blow_count=count, blow=1 + calls_of(self.library).index(call))
+
+    def strike_new_stack(self, number, spare=0, count=1):
+        """Fails `count` calls on files from one call stack: the spare + 1st that these orders have not yet seen."""
+        self.set(blow=0)
+        self.set(blow_struck=0, stack=0, blow_how=FAILS, blow_with=number, blow_spare=spare, blow_count=count,
+                 blow=AT_NEW_STACK)
 
     def lose(self, folder):
         """After the process has ended: what it wrote and the disk forgot is not there."""

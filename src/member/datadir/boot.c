@@ -375,8 +375,7 @@ err boot_prepare(struct boot *self, const struct boot_config *config, const char
             "entries from the log",
             LOG_UINT("store-index", store->frame.index),
             LOG_UINT("snapshot-index", self->log_recovery.snapshot.index), LOG_PROBLEM("repaired"));
-    lineage_settle(self, config);
-    return OK;
+    return lineage_settle(self, config, ret_reason);
 }
 
 static err recall_rollback(struct boot *self, const struct boot_config *config,

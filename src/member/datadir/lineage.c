@@ -34,6 +34,15 @@ static err refuse(struct boot *self, const char *store, const char *why, const c
     return ERR_MISMATCH;
 }
 
+/* A mark that is missing, damaged or another log's is made anew. One that cannot be read may be
+ * intact, and must not be replaced. */
+static err check_read(struct boot *self, err e, const char *dir, const char **ret_reason)
+{
+    if (err_ok(e) || err_is(e, ERR_NOT_FOUND) || err_is(e, ERR_CORRUPT) || err_is(e, ERR_MISMATCH))
+        return OK;
+    return boot_refuse(self, ret_reason, e, "cannot read origin or history in", dir);
+}
+
 /* ── What the files prove ───────────────────────────────────────────────────────────────────── */
 
 /* Only a log that reaches back to its beginning proves that no snapshot has replaced the data. */
@@ -185,9 +194,9 @@ err lineage_check_mark(struct boot *self, const struct boot_config *config, cons
     err e = store_mark_read(config->fs, dir, &mark);
     /* Without this file, the member learns its history from the others. */
     self->start.history = (struct history){0};
-    err e_history = store_history_read(config->fs, dir, self->log_id, &self->start.history);
-    if (err_is(e, ERR_IO) || err_is(e_history, ERR_IO))
-        return boot_refuse(self, ret_reason, ERR_IO, "cannot read origin or history in", dir);
+    TRY(check_read(self, store_history_read(config->fs, dir, self->log_id, &self->start.history),
+                   dir, ret_reason));
+    TRY(check_read(self, e, dir, ret_reason));
     if (e.code || mark.log_id == self->log_id)
         return OK;
     return refuse(self, dir,
@@ -202,7 +211,9 @@ err lineage_check_contents(struct boot *self, const struct boot_config *config,
     const char *dir = boot_store_dir(self, self->store_index);
     struct store_mark mark;
     self->origin = origin_by_log(self);
-    if (self->has_store && err_ok(store_mark_read(config->fs, dir, &mark)))
+    err e = self->has_store ? store_mark_read(config->fs, dir, &mark) : ERR_NOT_FOUND;
+    TRY(check_read(self, e, dir, ret_reason));
+    if (err_ok(e))
         return check_origin(self, dir, mark.origin, ret_reason);
     struct fresh store = self->has_store ? fresh_store(self) : fresh_db(self, config);
     /* A later db shows that etcd has run on the directory since. */
@@ -226,25 +237,29 @@ static struct origin origin_by_files(struct boot *self)
     return fresh_store(self).origin;
 }
 
-void lineage_settle(struct boot *self, const struct boot_config *config)
+err lineage_settle(struct boot *self, const struct boot_config *config, const char **ret_reason)
 {
     const char *dir = boot_store_dir(self, self->store_index);
     struct store_mark mark = {0};
     err e = store_mark_read(config->fs, dir, &mark);
+    TRY(check_read(self, e, dir, ret_reason));
     if (err_is(e, ERR_CORRUPT))
         LOGW("the store's origin file is corrupt; rewriting it", LOG_STR("dir", dir),
              LOG_PROBLEM("repaired"));
     /* Without this file, the member learns them anew. */
-    (void)store_peers_ahead_read(config->fs, dir, self->log_id, &self->start.peers_ahead).code;
+    TRY(check_read(self,
+                   store_peers_ahead_read(config->fs, dir, self->log_id, &self->start.peers_ahead),
+                   dir, ret_reason));
     self->origin = mark.origin.revision ? mark.origin : origin_by_files(self);
     self->start.began_empty =
         self->origin.revision && !origins_differ(self->origin, origin_empty());
     if (err_ok(e) && self->origin.revision == mark.origin.revision)
-        return;
+        return OK;
     /* A member on a full disk must still start. The next start tries again. */
     e = store_mark_write(config->fs, dir, (struct store_mark){self->log_id, self->origin});
     if (e.code)
         LOGW("cannot write the store's origin file; the next start tries again",
              LOG_STR("dir", dir), LOG_ERR(e), LOG_STR("way-out", remedy_of(e)),
              LOG_PROBLEM("disk-error"));
+    return OK;
 }

@@ -14,13 +14,14 @@
  * starts with that of the member that it asked. An origin that cannot be proved stays unknown, and
  * an unknown one is refused by nobody.
  *
- * Thread: the starting one.  Errors: ERR_MISMATCH, with *ret_reason in the boot's arena. */
+ * Thread: the starting one.  Errors: ERR_MISMATCH, or that of a mark that cannot be read, with
+ * *ret_reason in the boot's arena. */
 #pragma once
 
 #include "datadir/boot.h"
 
 /* Once the log's metadata is read, before the store that was found is opened. Sets
- * self->start.history, and changes no file. Also fails with ERR_IO. */
+ * self->start.history, and changes no file. */
 MUST err lineage_check_mark(struct boot *self, const struct boot_config *config,
                             const char **ret_reason);
 /* After boot_load, before a takeover, for which it sets self->origin. Changes nothing. */
@@ -28,4 +29,5 @@ MUST err lineage_check_contents(struct boot *self, const struct boot_config *con
                                 const char **ret_reason);
 /* Once the store is chosen: sets self->origin and self->start.peers_ahead, and marks the store if
  * that adds anything. */
-void lineage_settle(struct boot *self, const struct boot_config *config);
+MUST err lineage_settle(struct boot *self, const struct boot_config *config,
+                        const char **ret_reason);

@@ -2,6 +2,7 @@
 
 #include "base/bug.h"
 #include "base/crc.h"
+#include "base/err_system.h"
 #include "datadir/condemned.h"
 #include "datadir/discover.h"
 #include "datadir/force_learner.h"
@@ -41,7 +42,8 @@ static err judge(struct observation *self, enum start_part *part, struct boot_fi
 {
     if (err_ok(found.error))
         return OK;
-    bool is_read = found.is_lost_block || err_is(found.error, ERR_IO);
+    bool is_read = found.is_lost_block || err_is(found.error, ERR_IO) ||
+                   (err_is_system(found.error) && err_may_pass(found.error));
     bool may_pass = is_read && self->config->failed_reads < FAILED_READS_MAX;
     bool is_damage = !may_pass && (found.is_lost_block || err_is(found.error, ERR_CORRUPT));
     *part = err_is(found.error, ERR_MISMATCH) ? PART_FOREIGN

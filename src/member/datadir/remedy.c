@@ -1,5 +1,7 @@
 #include "datadir/remedy.h"
 
+#include "base/err_system.h"
+
 const char *remedy_of(err e)
 {
     if (err_is(e, ERR_ACCESS))
@@ -14,6 +16,12 @@ const char *remedy_of(err e)
     if (err_is(e, ERR_NOT_FOUND))
         return "check the path, and that its disk is mounted";
     if (err_is(e, ERR_IO))
-        return "check the path, the limit on open files and the disk (dmesg)";
+        return "check the path and the disk (dmesg)";
+    if (err_lacks_descriptor(e))
+        return "raise the limit on open files (ulimit -n, LimitNOFILE, fs.file-max)";
+    if (err_may_pass(e))
+        return "the data may well be intact: check the memory and the mount, and start again";
+    if (err_is_system(e))
+        return "check the path";
     return REMEDY_REPLACE;
 }

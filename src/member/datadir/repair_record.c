@@ -1,5 +1,6 @@
 #include "datadir/repair_record.h"
 
+#include "base/err_system.h"
 #include "base/number.h"
 #include "io/marker.h"
 
@@ -20,8 +21,9 @@ static uint64_t wait_s(const struct io_fs *fs, const char *dir, uint64_t now_s)
     char text[SECONDS_BYTES + 1] = {0};
     size_t len;
     uint64_t then_s = 0;
-    if (marker_read(fs, dir, REPAIR_RECORD_NAME, text, SECONDS_BYTES, &len).code)
-        return 0;
+    err e = marker_read(fs, dir, REPAIR_RECORD_NAME, text, SECONDS_BYTES, &len);
+    if (e.code) /* the caller asks again */
+        return err_is_system(e) && err_may_pass(e);
     text[strcspn(text, " ")] = 0;
     if (number_read_unsigned(text, 10, &then_s).code || then_s > now_s + REPAIR_PAUSE_S)
         return 0;

@@ -556,6 +556,7 @@ static void install(struct member_run *self)
     life_stop(self->life);
     life_free(TAKE(self->life));
     idle_trim_heap();
+    member_files_set_starting(true);
     if (next_life(self, &reason).code) {
         LOGF("the received snapshot cannot be opened", LOG_STR("error", reason),
              LOG_PROBLEM("snapshot-transfer"));
@@ -563,6 +564,7 @@ static void install(struct member_run *self)
         log_done();
         _exit(1);
     }
+    member_files_set_starting(false);
     ending_restore(&handlers);
 }
 
@@ -754,9 +756,11 @@ int member_run(const struct config *config)
     supervisor_init(&self->supervisor, clock_mono_ms());
     ending_on_signals();
     const char *reason = "";
+    member_files_set_starting(true);
     err e = set_up(self, &reason);
     if (err_ok(e))
         e = start(self, &reason);
+    member_files_set_starting(false);
     if (e.code)
         report_failed_start(self, reason);
     int result = e.code ? -1 : serve(self);
