@@ -3,6 +3,7 @@
 #include "base/arena.h"
 #include "base/check.h"
 #include "io/address.h"
+#include "io/replace.h"
 #include "tls/reason.h"
 
 #include <errno.h>
@@ -72,14 +73,21 @@ err tls_replace_file(const char *path, BIO *content, mode_t mode, struct tls_rea
     if (fd < 0)
         return TLS_REFUSE(ret_reason, "write %s: %m", path);
     err e = OK;
-    if (!write_all(fd, content) || fchmod(fd, mode) || fsync(fd) || rename(temporary, path)) {
+    if (!write_all(fd, content) || fchmod(fd, mode) || fsync(fd)) {
         e = TLS_REFUSE(ret_reason, "write %s: %m", path);
         (void)unlink(temporary);
-    } else if (!sync_directory_of(temporary)) {
-        e = TLS_REFUSE(ret_reason, "sync the directory of %s: %m", path);
     }
     (void)close(fd);
-    return e;
+    TRY(e);
+    struct io_replacement replacement = {&io_fs_real, IO_CWD, temporary, path};
+    e = io_replace(&replacement);
+    if (replacement.is_draft_kept)
+        return TLS_REFUSE(ret_reason, "rename %s to %s: %s", temporary, path, err_text(e));
+    if (e.code)
+        return TLS_REFUSE(ret_reason, "write %s: %s", path, err_text(e));
+    if (!sync_directory_of(temporary))
+        return TLS_REFUSE(ret_reason, "sync the directory of %s: %m", path);
+    return OK;
 }
 
 /* Writes the one of the three that is not NULL. */

@@ -1,11 +1,14 @@
 #include "offline/rewrite.h"
 
 #include "base/clock.h"
+#include "base/err_system.h"
 #include "bolt/writer.h"
+#include "io/replace.h"
 #include "offline/files.h"
 #include "offline/snapshot_file.h"
 #include "storage/storage.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -13,31 +16,33 @@
 #include <unistd.h>
 
 #define LOCK_POLL_MS 50
+#define DRAFT_NAME   "db.tmp.rewrite"
 #define WRITE_BYTES  ((size_t)1 << 20)
 
 /* ── Whose it is ────────────────────────────────────────────────────────────────────────────── */
-
-static bool has_file(const char *path)
-{
-    int file;
-    if (io_open(&io_fs_real, IO_CWD, path, IO_READ, 0, &file).code)
-        return false;
-    io_close(&io_fs_real, file);
-    return true;
-}
 
 err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind *ret_kind,
                   const char **ret_reason)
 {
     uint64_t index;
-    if (err_ok(storage_store_find(&io_fs_real, arena_printf(arena, "%s/member/store", data_dir),
-                                  UINT64_MAX, &index))) {
+    int file;
+    err e = storage_store_find(&io_fs_real, arena_printf(arena, "%s/member/store", data_dir),
+                               UINT64_MAX, &index);
+    if (err_ok(e)) {
         *ret_kind = DATA_DIR_OURS;
         return OK;
     }
-    if (has_file(arena_printf(arena, "%s/member/snap/db", data_dir))) {
+    if (!err_may_pass(e))
+        e = io_open(&io_fs_real, IO_CWD, arena_printf(arena, "%s/member/snap/db", data_dir),
+                    IO_READ, 0, &file);
+    if (err_ok(e)) {
+        io_close(&io_fs_real, file);
         *ret_kind = DATA_DIR_OF_ETCD;
         return OK;
+    }
+    if (err_may_pass(e)) {
+        *ret_reason = arena_printf(arena, "cannot read %s: %s", data_dir, err_text(e));
+        return e;
     }
     *ret_reason = arena_printf(arena, "%s is no data directory of a member", data_dir);
     return ERR_NOT_FOUND;
@@ -47,7 +52,9 @@ err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind 
 
 struct rewriting {
     const struct rewrite_options *options;
-    const struct snapshot_file *from;
+    struct snapshot_file from;
+    int lock; /* of `from`; -1 once both are closed */
+    bool is_draft_kept;
     struct bolt_writer writer;
     int file; /* -1: the first pass */
     uint64_t offset;
@@ -84,7 +91,7 @@ static err copy_bucket(struct rewriting *self, struct bytes name, struct bytes r
     bool put = !self->options->storage_version || !bytes_equal(name, BYTES_LIT("meta"));
     bool changes = !put;
     TRY(bolt_writer_bucket_begin(&self->writer, name));
-    TRY(bolt_cursor_open_value(&at, &self->from->bolt, root, NULL));
+    TRY(bolt_cursor_open_value(&at, &self->from.bolt, root, NULL));
     while (true) {
         bool found;
         TRY(bolt_cursor_next(&at, &key, &value, &found, NULL));
@@ -104,7 +111,7 @@ static err copy_buckets(struct rewriting *self, struct bolt_extent *ret_extent)
 {
     struct bolt_cursor buckets;
     struct bytes name, root;
-    TRY(bolt_cursor_open_buckets(&buckets, &self->from->bolt, NULL));
+    TRY(bolt_cursor_open_buckets(&buckets, &self->from.bolt, NULL));
     while (true) {
         bool found;
         TRY(bolt_cursor_next(&buckets, &name, &root, &found, NULL));
@@ -146,7 +153,7 @@ static err lock_db(const char *path, uint64_t timeout_ms, int *ret_file)
     while (true) {
         int file = open(path, O_RDWR | O_CLOEXEC);
         if (file < 0)
-            return ERR_ACCESS;
+            return err_from_errno(errno);
         if (flock(file, LOCK_EX | LOCK_NB) == 0 && is_still(path, file)) {
             *ret_file = file;
             return OK;
@@ -159,43 +166,69 @@ static err lock_db(const char *path, uint64_t timeout_ms, int *ret_file)
     }
 }
 
+static void close_old(void *ctx)
+{
+    struct rewriting *self = ctx;
+    if (self->lock < 0)
+        return;
+    snapshot_file_close(&self->from);
+    (void)close(self->lock);
+    self->lock = -1;
+}
+
+static err write_draft(struct rewriting *self, int dir)
+{
+    int file;
+    const struct io_fs *fs = offline_fs();
+    TRY(io_open(fs, dir, DRAFT_NAME, IO_WRITE | IO_CREATE | IO_TRUNCATE, 0600, &file));
+    err e = copy_passes(self, file);
+    if (err_ok(e))
+        e = io_sync(fs, file);
+    io_close(fs, file);
+    if (e.code)
+        (void)io_unlink(fs, dir, DRAFT_NAME).code;
+    return e;
+}
+
 static err write_beside(struct rewriting *self, const char *snap_dir)
 {
-    int dir, file;
+    int dir;
     const struct io_fs *fs = offline_fs();
     TRY(io_open(fs, IO_CWD, snap_dir, IO_READ | IO_DIRECTORY, 0, &dir));
-    err e = io_open(fs, dir, "db.tmp.rewrite", IO_WRITE | IO_CREATE | IO_TRUNCATE, 0600, &file);
-    if (err_ok(e)) {
-        e = copy_passes(self, file);
-        if (err_ok(e))
-            e = io_sync(fs, file);
-        io_close(fs, file);
-        if (err_ok(e))
-            e = io_rename(fs, dir, "db.tmp.rewrite", dir, "db");
-        else
-            (void)io_unlink(fs, dir, "db.tmp.rewrite").code;
-    }
+    struct io_replacement replacement = {
+        fs, dir, DRAFT_NAME, "db", .old = self->lock, .let_go = close_old, .ctx = self};
+    err e = write_draft(self, dir);
+    if (err_ok(e))
+        e = io_replace(&replacement);
+    self->is_draft_kept = replacement.is_draft_kept;
     if (err_ok(e))
         e = io_sync_dir(fs, dir);
     io_close(fs, dir);
     return e;
 }
 
-static err rewrite_locked(const struct rewrite_options *options, const char *path,
+/* Closes `lock`. */
+static err rewrite_locked(const struct rewrite_options *options, const char *path, int lock,
                           struct arena *arena, uint64_t *ret_before, uint64_t *ret_after,
                           const char **ret_reason)
 {
-    struct snapshot_file from;
-    TRY(snapshot_file_open(&from, path, arena, ret_reason));
-    struct rewriting self = {.options = options, .from = &from};
-    err e = write_beside(&self, arena_printf(arena, "%s/member/snap", options->data_dir));
+    struct rewriting self = {.options = options, .lock = lock};
+    err e = snapshot_file_open(&self.from, path, arena, ret_reason);
+    if (e.code) {
+        (void)close(lock);
+        return e;
+    }
+    *ret_before = self.from.bytes;
+    e = write_beside(&self, arena_printf(arena, "%s/member/snap", options->data_dir));
     if (e.code)
-        *ret_reason = arena_printf(arena, "cannot write %s anew: %s", path, err_text(e));
-    *ret_before = from.bytes;
+        *ret_reason = arena_printf(arena, "cannot write %s anew: %s%s", path, err_text(e),
+                                   self.is_draft_kept ? "; it is gone, so give " DRAFT_NAME
+                                                        " beside it that name before etcd starts"
+                                                      : "");
     *ret_after = self.offset;
     bolt_writer_done(&self.writer);
     buf_done(&self.out);
-    snapshot_file_close(&from);
+    close_old(&self);
     return e;
 }
 
@@ -211,7 +244,5 @@ err rewrite_run(const struct rewrite_options *options, struct arena *arena, uint
                           : arena_printf(arena, "open %s: %s", path, err_text(e));
         return e;
     }
-    e = rewrite_locked(options, path, arena, ret_before, ret_after, ret_reason);
-    (void)close(lock);
-    return e;
+    return rewrite_locked(options, path, lock, arena, ret_before, ret_after, ret_reason);
 }

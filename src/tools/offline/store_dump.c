@@ -1,5 +1,6 @@
 #include "offline/store_dump.h"
 
+#include "io/replace.h"
 #include "mvcc/store.h"
 #include "offline/files.h"
 #include "state/snapshot.h"
@@ -51,8 +52,8 @@ err store_dump_write(const struct store_dump *self, int dir, const char *name, s
         io_close(offline_fs(), file);
     }
     if (err_ok(e))
-        e = io_rename(offline_fs(), dir, unfinished, dir, name);
-    if (e.code)
+        e = io_replace(&(struct io_replacement){offline_fs(), dir, unfinished, name});
+    else
         (void)io_unlink(offline_fs(), dir, unfinished).code;
     snapshot_source_free(source);
     return e;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/seed.h"
+#include "io/replace.h"
 #include "offline/files.h"
 #include "snapshot/snapshot_digest.h"
 #include "tool/progress.h"
@@ -146,27 +147,42 @@ static bool is_ours_alone(int file)
     return fcntl(file, F_SETLEASE, F_WRLCK) == 0 && fcntl(file, F_SETLEASE, F_UNLCK) == 0;
 }
 
+static void close_old(void *ctx)
+{
+    int *old = ctx;
+    io_close(&io_fs_real, *old);
+    *old = -1;
+}
+
 /* A link does not replace a file, a rename does. */
-static err name_it(struct snapshot_output *self)
+static err name_it(struct snapshot_output *self, int *old)
 {
     if (!self->has_name && !give_name(self->file.file, self->scratch))
         return err_from_errno(errno);
-    self->has_name = true;
-    TRY(io_rename(&io_fs_real, IO_CWD, self->scratch, IO_CWD, self->path));
+    io_close(&io_fs_real, self->file.file); /* some shares rename no open file */
+    self->file.file = -1;
     self->has_name = false;
-    named_scratch = NULL;
+    named_scratch = NULL; /* from here on it may be the only version */
+    struct io_replacement replacement = {&io_fs_real,   IO_CWD,
+                                         self->scratch, self->path,
+                                         .old = *old,   .let_go = *old < 0 ? NULL : close_old,
+                                         .ctx = old};
+    err e = io_replace(&replacement);
+    if (replacement.is_draft_kept)
+        (void)fprintf(stderr, "The snapshot is kept as %s\n", self->scratch);
+    TRY(e);
     return offline_sync_name(self->path, self->arena);
 }
 
 err snapshot_output_publish(struct snapshot_output *self)
 {
-    int old;
-    bool replaces = err_ok(io_open(&io_fs_real, IO_CWD, self->path, IO_READ | IO_WRITE, 0, &old));
-    err e = name_it(self);
-    if (replaces && err_ok(e) && is_ours_alone(old))
+    int old = -1;
+    (void)io_open(&io_fs_real, IO_CWD, self->path, IO_READ | IO_WRITE, 0, &old).code;
+    err e = name_it(self, &old);
+    if (old >= 0 && err_ok(e) && is_ours_alone(old))
         io_bulk_give_back(&io_fs_real, old);
-    else if (replaces)
-        io_close(&io_fs_real, old);
+    else if (old >= 0)
+        close_old(&old);
     return e;
 }
 

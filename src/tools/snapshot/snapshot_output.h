@@ -26,7 +26,8 @@ MUST err snapshot_output_open(struct snapshot_output *self, const char *path, st
 MUST err snapshot_output_check(struct snapshot_output *self, uint64_t bytes, struct arena *arena,
                                int64_t *ret_revision);
 /* Gives it its name, durably. What had the name before gives its room back in pieces, unless
- * somebody is still reading it. */
+ * somebody is still reading it. If the rename fails and leaves no such file, the new one stays as
+ * `scratch`, and stderr says so. */
 MUST err snapshot_output_publish(struct snapshot_output *self);
 /* Closes it; what was not published is gone. */
 void snapshot_output_done(struct snapshot_output *self);

@@ -1,7 +1,9 @@
-"""A member's data survives each step that renames a directory or reads the log, on a model of a shared folder
-(harness/odd_share.c).
+"""A member's data survives each step that renames a directory, replaces a file or reads the log, on a model of a
+shared folder (harness/odd_share.c).
 
 Arguments: etcd, etcdctl, etcdutl, that library."""
+import os
+import pathlib
 import shutil
 import sys
 
@@ -41,7 +43,32 @@ def second_takeover():
         serves_on(member, TOOLS.etcd, revision)
 
 
+def replacing_never_loses_both():
+    with Stopped(debian_etcd()) as cluster, cluster.logs_on_failure():
+        member, = cluster.members
+        folder, snap = pathlib.Path(cluster.dir, "backups"), pathlib.Path(member.dir, "member/snap")
+        save = TOOLS.ctl, "--endpoints", member.client, "snapshot", "save", folder / "a.db"
+        revision = 1
+        for share in SHARE, SHARE | {"SHARE_IS_SMB": "1"}:
+            revision = serves_on(member, debian_etcd(), revision)
+            for _ in range(2):
+                run(*save, environment=share)
+            assert os.listdir(folder) == ["a.db"]
+            member.stop()
+            run(TOOLS.utl, "defrag", "--data-dir", member.dir, environment=share)
+
+        said = run(TOOLS.utl, "defrag", "--data-dir", member.dir, environment=SHARE | {"SHARE_HAS_READER": "db"}, status=1)
+        assert "db.tmp.rewrite" in said.stderr, said
+        (snap / "db.tmp.rewrite").rename(snap / "db")
+        serves_on(member, debian_etcd(), revision)
+        said = run(*save, environment=SHARE | {"SHARE_HAS_READER": "a.db"}, status=None)
+        kept, = folder.iterdir()
+        assert said.returncode and str(kept) in said.stderr, said
+        run(TOOLS.utl, "snapshot", "status", kept)
+
+
 def main():
+    replacing_never_loses_both()
     with Stopped(debian_etcd()) as cluster, cluster.logs_on_failure():
         member, = cluster.members
         revision = 1
