@@ -134,7 +134,7 @@ size_t shared_bound_update(struct shared_bound *self, size_t *reported_bytes, si
     if (bytes > before + REPORT_STEP_BYTES || before > bytes + REPORT_STEP_BYTES ||
         (bytes == 0 && before != 0)) {
         /* If the front uses less than before, the difference wraps around and so subtracts. */
-        atomic_fetch_add_explicit(&self->used_bytes, bytes - before, memory_order_relaxed);
+        atomic_fetch_add(&self->used_bytes, bytes - before); /* ordered before is_paused is read */
         *reported_bytes = bytes;
     }
     return atomic_load_explicit(&self->used_bytes, memory_order_relaxed) - *reported_bytes;

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -27,6 +28,7 @@ struct io_listener {
     int waiting; /* a connection for which no descriptor below the bound is free; -1: none */
     struct io_address waiting_peer;
     bool ready;
+    bool passes_options_on; /* its connections are known to inherit io_socket_tune's */
     uint64_t refused;
 };
 
@@ -95,8 +97,25 @@ static void refuse_one(struct io_listener *self)
     if (fd >= 0) {
         (void)close(fd);
         self->refused++;
+    } else if (errno == EAGAIN) { /* Linux reports the lack even if nobody waits */
+        self->ready = false;
+    } else {
+        listen_pause(self);
     }
     self->reserve = reserve_open();
+}
+
+/* Linux copies the listener's options to each connection, which saves five calls. gVisor does not.
+ */
+static void tune(struct io_listener *self, int fd)
+{
+    int on = 0;
+    if (self->passes_options_on || self->address.storage.ss_family == AF_UNIX)
+        return;
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, &(socklen_t){sizeof(on)});
+    self->passes_options_on = on;
+    if (!on)
+        io_socket_tune(fd);
 }
 
 static bool stage_run(void *ctx)
@@ -104,11 +123,13 @@ static bool stage_run(void *ctx)
     struct io_listener *self = ctx;
     if (!self->ready || !waiting_serve(self))
         return false;
+    unsigned failures = 0;
     for (unsigned i = 0; self->ready && i < ACCEPT_MAX; i++) {
         struct io_address peer = {.len = sizeof(peer.storage)};
         int fd = accept4(self->fd, (struct sockaddr *)&peer.storage, &peer.len,
                          SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
+            tune(self, fd);
             io_address_unmap(&peer);
             hand_over(self, fd, &peer);
             continue;
@@ -125,8 +146,10 @@ static bool stage_run(void *ctx)
         case ENOBUFS:
             listen_pause(self);
             break;
-        default:
-            break; /* only that connection failed (accept(2), "Error handling") */
+        default: /* only that connection failed (accept(2), "Error handling"), unless all do */
+            if (++failures == ACCEPT_MAX)
+                listen_pause(self);
+            break;
         }
     }
     return self->ready;
@@ -200,7 +223,7 @@ err io_listener_new(struct io_loop *loop, const struct io_listener_config *confi
     int fd =
         socket(config->address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : ERR_IO;
+        return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : err_from_errno(errno);
     io_socket_tune(fd);
     struct io_address bound = {.len = sizeof(bound.storage)};
     err e = fd_bind(fd, config);

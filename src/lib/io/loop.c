@@ -75,7 +75,7 @@ static err wake_init(struct io_loop *self)
 {
     self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (self->wake_fd < 0)
-        return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : ERR_IO;
+        return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : err_from_errno(errno);
     CHECK(uv_poll_init(&self->uv, &self->wake, self->wake_fd) == 0);
     CHECK(uv_poll_start(&self->wake, UV_READABLE, on_wake) == 0);
     self->wake.data = self;
@@ -232,7 +232,8 @@ static void pass(uv_check_t *check)
 {
     struct io_loop *self = check->data;
     inboxes_awake(self);
-    atomic_store(&self->state, AWAKE);
+    /* An exchange, so that this pass sees all that a waker wrote before it set WOKEN. */
+    (void)atomic_exchange(&self->state, AWAKE);
     self->more = false;
     io_loop_refresh(self);
     deadlines_fire(self);

@@ -3,8 +3,8 @@
  *    reserves 150 descriptors for files and peers, or half if there are fewer than 300. Further
  *    clients wait until a connection ends.
  *  - `accept4`: Without a descriptor, the member uses a spare one to accept and close the
- *    connection. After ENOMEM or ENOBUFS it pauses for 100 ms. Other errors affect only that
- *    connection.
+ *    connection. If that fails too, or after ENOMEM or ENOBUFS, it pauses for 100 ms. Other errors
+ *    affect only that connection.
  *  - `bind`, `listen`: The start fails before any data is written.
  *  - `sendmsg`, `recv`: Any error except EAGAIN ends the connection.
  *  - `sendto` to systemd: The member repeats READY=1 each second, and its status at the next
@@ -320,7 +320,7 @@ err io_socket_connect_from(struct io_socket *self, struct io_loop *loop,
 {
     int fd = socket(to->storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0)
-        return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : ERR_IO;
+        return errno == EMFILE || errno == ENFILE ? ERR_LIMIT : err_from_errno(errno);
     if (from && bind(fd, (const struct sockaddr *)&from->storage, from->len)) {
         err e = err_from_errno(errno);
         (void)close(fd);
@@ -492,6 +492,9 @@ static err transfer_error(int number)
     case ECONNABORTED:
     case ENOTCONN:
         return ERR_CLOSED;
+    case ENOMEM:
+    case ENOBUFS:
+        return err_from_errno(number);
     default:
         return ERR_IO;
     }

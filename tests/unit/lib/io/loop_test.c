@@ -489,6 +489,24 @@ static void both_ends_have_tcp_options(void **state)
     ends_close(&ends);
 }
 
+/* As under gVisor. */
+static void a_connection_that_inherits_no_options_gets_them(void **state)
+{
+    struct ends ends;
+    struct io_address address = loopback();
+    int listener = dup(0), off = 0;
+    close(listener); /* the next descriptor */
+    ends_listen(&ends, &address);
+    assert_int_equal(setsockopt(listener, IPPROTO_TCP, TCP_NODELAY, &off, sizeof(off)), 0);
+    assert_int_equal(setsockopt(listener, SOL_SOCKET, SO_KEEPALIVE, &off, sizeof(off)), 0);
+    assert_ok(io_socket_connect(&ends.client, loop, io_listener_address(ends.listener),
+                                clock_mono_ms() + DEADLINE_MS, &ends.ready));
+    RUN_UNTIL(ends.accepted);
+    assert_true(option_of(ends.server.fd, IPPROTO_TCP, TCP_NODELAY));
+    assert_true(option_of(ends.server.fd, SOL_SOCKET, SO_KEEPALIVE));
+    ends_close(&ends);
+}
+
 /* More bytes than the kernel holds go through, in order, and then the end. */
 static void bytes_flow_against_back_pressure(struct ends *ends)
 {
@@ -733,6 +751,10 @@ static void without_descriptors_clients_are_refused_and_later_served(void **stat
     char byte;
     ssize_t got = recv(client, &byte, 1, 0);
     assert_true(got == 0 || (got < 0 && errno == ECONNRESET));
+    unsigned passes = 0;
+    for (uint64_t end_ms = clock_mono_ms() + 200; clock_mono_ms() < end_ms; passes++)
+        io_loop_run_once(loop, 50);
+    assert_in_range(passes, 1, 50); /* it does not spin */
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_int_equal(connect(later, (struct sockaddr *)&address.storage, address.len), 0);
     RUN_UNTIL(ends.accepted);
@@ -791,6 +813,7 @@ int main(void)
         T(addresses_have_texts),
         T(bytes_flow_over_tcp),
         T(both_ends_have_tcp_options),
+        T(a_connection_that_inherits_no_options_gets_them),
         T(bytes_flow_over_a_unix_socket),
         T(a_dead_unix_path_is_replaced),
         T(a_taken_port_is_said),
