@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "client/page.h"
+#include "conns/compressed.h"
 #include "conns/profile_page.h"
 #include "etcdserverpb.pb-c.h"
 #include "io/worker.h"
@@ -72,10 +73,11 @@ static void stop_waiting(struct http_exchange *exchange)
 static void answer_all(struct waiters *waiters, unsigned status, const char *type,
                        struct bytes body)
 {
+    __auto_type respond = strcmp(type, TYPE_METRICS) == 0 ? compressed_response : http_response;
     LIST_FOREACH_SAFE (node, after, &waiters->list) {
         struct http_exchange *exchange = LIST_ENTRY(node, struct waiter, node)->exchange;
         stop_waiting(exchange);
-        http_response(exchange, status, type, body);
+        respond(exchange, status, type, body);
     }
 }
 
@@ -152,7 +154,7 @@ static void serve_own_metrics(struct proxy_pages *self, struct http_exchange *ex
 {
     AUTO(buf_done) struct buf text = {0};
     CHECK(err_ok(metrics_text(&text)));
-    http_response(exchange, 200, TYPE_METRICS, buf_bytes(&text));
+    compressed_response(exchange, 200, TYPE_METRICS, buf_bytes(&text));
 }
 
 /* ---- routing ---------------------------------------------------------------------------- */

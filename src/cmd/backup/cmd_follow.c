@@ -7,8 +7,10 @@
 #include "backup/days.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/err_system.h"
 #include "base/metrics.h"
 #include "base/url.h"
+#include "conns/compressed.h"
 #include "conns/http_server.h"
 #include "drill/process.h"
 #include "job/space.h"
@@ -105,7 +107,7 @@ static void metrics_serve(void *ctx, struct http_exchange *exchange, struct byte
     if (!bytes_equal(http_target_path(http_exchange_target(exchange)), BYTES_LIT("/metrics")))
         http_response(exchange, 404, "text/plain", BYTES_LIT("only /metrics is served here\n"));
     else if (err_ok(metrics_text(&text)))
-        http_response(exchange, 200, "text/plain; version=0.0.4", buf_bytes(&text));
+        compressed_response(exchange, 200, "text/plain; version=0.0.4", buf_bytes(&text));
     else
         http_exchange_abort(exchange);
 }
@@ -163,12 +165,12 @@ static int run_threads(struct ctl *ctl, const struct follow_settings *settings)
     struct follow follow;
     pthread_t watcher, writer, keeper, pruner, merger, driller;
     follow_init(&follow, settings);
-    CHECK(pthread_create(&writer, NULL, follow_writer_main, &follow) == 0 &&
-          pthread_create(&watcher, NULL, follow_watcher_main, &follow) == 0 &&
-          pthread_create(&keeper, NULL, follow_keeper_main, &follow) == 0 &&
-          pthread_create(&pruner, NULL, follow_pruner_main, &follow) == 0 &&
-          pthread_create(&merger, NULL, follow_merger_main, &follow) == 0 &&
-          pthread_create(&driller, NULL, follow_driller_main, &follow) == 0);
+    err_exit_if(pthread_create(&writer, NULL, follow_writer_main, &follow) ?:
+          pthread_create(&watcher, NULL, follow_watcher_main, &follow) ?:
+          pthread_create(&keeper, NULL, follow_keeper_main, &follow) ?:
+          pthread_create(&pruner, NULL, follow_pruner_main, &follow) ?:
+          pthread_create(&merger, NULL, follow_merger_main, &follow) ?:
+          pthread_create(&driller, NULL, follow_driller_main, &follow), "start a thread");
     while (!is_over(&follow))
         io_loop_run_once(ctl->loop, FOLLOW_WAIT_MS);
     bool lacks_base = settings->is_for_one_base &&

@@ -4,6 +4,7 @@ conns_src = files(
   'bounds.c',
   'client_conn.c',
   'client_conns.c',
+  'compressed.c',
   'heap.c',
   'http_server.c',
   'large_messages.c',

@@ -4,10 +4,22 @@
 #include "base/check.h"
 #include "base/etcd_version.h"
 #include "base/metrics.h"
+#include "conns/compressed.h"
 #include "front/pages.h"
 
 /* The metrics page is written in slices of this size, so that other requests need not wait. */
 #define METRICS_SLICE_BYTES ((size_t)16 << 10)
+/* A page that is to be compressed is whole in memory first. Further scrapes get theirs plain. */
+#define COMPRESSING_MAX 4
+#define METRICS_TYPE    "text/plain; version=0.0.4; charset=utf-8"
+
+struct scrape {
+    struct metrics_page page;
+    struct buf text; /* if it is to be compressed */
+    bool compresses;
+};
+
+static atomic_uint compressing_count;
 
 static void serve_version(struct request *request, struct bytes request_body)
 {
@@ -43,10 +55,34 @@ static void register_metrics(void)
         metric_register(all[i]);
 }
 
+static void compressing_end(struct scrape *self)
+{
+    buf_done(&self->text);
+    if (self->compresses)
+        atomic_fetch_sub(&compressing_count, 1);
+    self->compresses = false;
+}
+
 static void metrics_release(struct request *request)
 {
-    metrics_page_done(request->data);
+    struct scrape *self = request->data;
+    metrics_page_done(&self->page);
+    compressing_end(self);
     metric_add(&pages_under_way, -1);
+}
+
+static bool compressed_slice(struct request *request)
+{
+    struct scrape *self = request->data;
+    bool more;
+    CHECK(err_ok(metrics_page_put(&self->page, &self->text, METRICS_SLICE_BYTES, &more)));
+    if (more)
+        return true;
+    compressed_response(request->exchange, 200, METRICS_TYPE, buf_bytes(&self->text));
+    compressing_end(self);
+    request->state = REQUEST_ANSWERED;
+    metric_add(&pages_made, 1);
+    return false;
 }
 
 /* Writes one slice, unless the client is behind. */
@@ -56,10 +92,11 @@ static bool metrics_slice(struct request *request)
         list_remove(&request->node);
         return true;
     }
+    struct scrape *self = request->data;
     struct buf piece AUTO(buf_done);
     bool more;
     buf_init(&piece, 0);
-    CHECK(err_ok(metrics_page_put(request->data, &piece, METRICS_SLICE_BYTES, &more)));
+    CHECK(err_ok(metrics_page_put(&self->page, &piece, METRICS_SLICE_BYTES, &more)));
     http_response_body(request->exchange, buf_bytes(&piece));
     if (more)
         return true;
@@ -71,13 +108,18 @@ static bool metrics_slice(struct request *request)
 
 static void serve_metrics(struct request *request, struct bytes request_body)
 {
-    struct http_header type = {BYTES_LIT("Content-Type"),
-                               BYTES_LIT("text/plain; version=0.0.4; charset=utf-8")};
-    struct metrics_page *page = ARENA_NEW(&request->arena, struct metrics_page);
+    struct http_header type = {BYTES_LIT("Content-Type"), BYTES_LIT(METRICS_TYPE)};
+    struct scrape *self = ARENA_NEW(&request->arena, struct scrape);
     metric_add(&pages_under_way, 1);
-    metrics_page_begin(page);
-    request->data = page;
+    metrics_page_begin(&self->page);
+    request->data = self;
     request->release = metrics_release;
+    self->compresses = compressed_is_accepted(request->exchange);
+    if (self->compresses && atomic_fetch_add(&compressing_count, 1) < COMPRESSING_MAX) {
+        front_add_job(request, compressed_slice);
+        return;
+    }
+    compressing_end(self);
     http_response_begin(request->exchange, 200, &type, 1, HTTP_LENGTH_UNKNOWN);
     front_add_job(request, metrics_slice);
 }

@@ -1,6 +1,7 @@
 # Client libraries that others wrote.
 process_tests += [
   ['clients-go', 'essential', [files('go_test.py'), etcd_exe]],
+  ['clients-tools', 'ordinary', [files('tools_test.py'), etcd_exe, disk_fault]],
   ['clients-go-burst', 'release', [files('go_test.py'), etcd_exe, '--clients', '60', '--seconds', '20',
     '--burst'], {'build': 'plain', 'fronts': 32}],
   ['clients-sick-member', 'ordinary', [files('sick_member_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault,
