@@ -67,10 +67,28 @@ err config_read_log(struct config *self, const char **ret_reason)
     return self->log_rotation ? read_rotation(self, ret_reason) : OK;
 }
 
+/* etcd takes a target of gRPC: SCHEME:[//[AUTHORITY]/]ENDPOINT. Names go to the system's resolver,
+ * whatever the authority. */
+static const char *endpoint_of_target(const char *target, struct arena *arena)
+{
+    size_t len = strcspn(target, ":");
+    const char *rest = target + len + (target[len] != 0);
+    bool has_scheme = bytes_equal(bytes_of(target, len), BYTES_LIT("dns")) ||
+                      bytes_equal(bytes_of(target, len), BYTES_LIT("passthrough"));
+    if (!has_scheme || !rest[strspn(rest, "0123456789")]) /* a host may be named dns */
+        return target;
+    if (strncmp(rest, "//", 2) == 0)
+        rest += 2 + strcspn(rest + 2, "/");
+    rest += *rest == '/';
+    const char *last = strrchr(rest, ']') ?: rest;
+    return !*rest ? target : strchr(last, ':') ? rest : arena_printf(arena, "%s:443", rest);
+}
+
 err config_verify_tracing(struct config *self, const char **ret_reason)
 {
     if (!self->distributed_tracing)
         return OK;
+    self->tracing_address = endpoint_of_target(self->tracing_address, &self->arena);
     AUTO(endpoint_done) struct endpoint collector = {0};
     if (endpoint_parse(bytes_str(self->tracing_address), &collector).code || collector.tls)
         return refuse(ret_reason,

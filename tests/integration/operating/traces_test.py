@@ -84,6 +84,14 @@ def a_share_is_sampled():
     assert "host:port" in refusal("--enable-distributed-tracing", "--distributed-tracing-address=127.0.0.1:x")
 
 
+def grpcs_targets_are_addresses():
+    for scheme in "dns:///", "dns:", "passthrough:///":
+        collector = Collector().start()
+        with Cluster(ETCD, flags=[*collector.flags(0), "--distributed-tracing-address=" + scheme + collector.address]) as cluster:
+            put(raw.Side(cluster.members[0].client), b"k", "00-%s-%s-01" % (TRACE, PARENT))
+            collector.wait("put")
+
+
 def operations_and_a_late_collector():
     collector = Collector()
     with Cluster(ETCD, flags=collector.flags(1000000)) as cluster:
@@ -134,4 +142,4 @@ def variables():
     assert ignored == ["OTEL_EXPORTER_OTLP_CERTIFICATE", "OTEL_EXPORTER_OTLP_HEADERS"]
 
 
-run(the_caller_decides, a_share_is_sampled, operations_and_a_late_collector, variables)
+run(the_caller_decides, a_share_is_sampled, grpcs_targets_are_addresses, operations_and_a_late_collector, variables)
