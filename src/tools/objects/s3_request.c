@@ -319,8 +319,11 @@ static err judge_answer(struct attempt *self)
         (row->code && strcmp(row->code, document->code) != 0))
         row++;
     self->may_pass = row->may_pass;
-    if (row->error == ERR_ACCESS_ && self->caveat)
-        request->reason = arena_printf(request->arena, "%s (%s)", request->reason, self->caveat);
+    const char *caveat = row->error == ERR_ACCESS_ ? self->caveat : NULL;
+    if (!caveat && !row->may_pass)
+        caveat = self->transfer->client->settings->caveat;
+    if (caveat)
+        request->reason = arena_printf(request->arena, "%s (%s)", request->reason, caveat);
     /* Each provider has its own code for a token that has ended, so any refusal gets one repeat. */
     if (row->error == ERR_ACCESS_ && self->has_issued_credentials && !self->transfer->was_refused)
         self->may_pass = self->transfer->was_refused = true;

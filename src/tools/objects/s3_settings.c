@@ -7,7 +7,8 @@
  *    Amazon's tools would take it or refuse, but such setups make backups today. A refusal by
  *    the bucket names it.
  *  - A profile's line `key: value` is ignored, though Amazon's tools read it. It could give
- *    backups that work today a stale key, or another server. */
+ *    backups that work today a stale key, or another region or server. The same goes for a profile
+ *    in quotes and for AWS_DEFAULT_PROFILE. A refusal by the bucket names what was passed over. */
 #include "objects/s3_settings.h"
 
 #include "objects/objects_internal.h"
@@ -19,9 +20,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define LOWER_OR_DIGIT "abcdefghijklmnopqrstuvwxyz0123456789"
-#define NAME_BYTES     LOWER_OR_DIGIT "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
-#define ECS_AGENT      "169.254.170.2"
+#define LOWER_OR_DIGIT          "abcdefghijklmnopqrstuvwxyz0123456789"
+#define NAME_BYTES              LOWER_OR_DIGIT "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
+#define DEFAULT_PROFILE_SKIPPED "AWS_DEFAULT_PROFILE is not supported: set AWS_PROFILE in its place"
+#define ECS_AGENT               "169.254.170.2"
 
 struct profile {
     struct arena *arena;
@@ -161,6 +163,52 @@ static const char *profile_get(const struct profile *self, const char *key)
     return value;
 }
 
+static bool profile_exists(const struct profile *self)
+{
+    return strcmp(self->name, "default") == 0 || has_section(self->credentials, self->name) ||
+           has_section(self->config, arena_printf(self->arena, "profile %s", self->name));
+}
+
+static bool has_colon_line(struct bytes file, const char *section)
+{
+    for (bool is_in_section = false; file.len;) {
+        struct bytes line = secret_file_trim(secret_file_take_until(&file, '\n'));
+        struct bytes name = secret_file_take_until(&(struct bytes){line.data, line.len}, '=');
+        if (bytes_has_prefix(line, BYTES_LIT("[")))
+            is_in_section = begins_section(line, section);
+        else if (is_in_section && name.len && isalpha(name.data[0]) &&
+                 memchr(name.data, ':', name.len))
+            return true;
+    }
+    return false;
+}
+
+/* Names a setting that Amazon's tools would read or refuse, and we pass over; or returns NULL. */
+static const char *find_passed_over(const struct profile *self, const char *region)
+{
+    struct arena *arena = self->arena;
+    const char *name = self->name;
+    if (has_section(self->config, arena_printf(arena, "profile \"%s\"", name)) ||
+        has_section(self->config, arena_printf(arena, "profile '%s'", name)))
+        return arena_printf(arena, "the profile '%s' is skipped: remove the quotes around its name",
+                            name);
+    if (!profile_exists(self))
+        return arena_printf(arena, "the profile '%s' does not exist", name);
+    if (has_colon_line(self->credentials, name) ||
+        has_colon_line(self->config, arena_printf(arena, "profile %s", name)) ||
+        (strcmp(name, "default") == 0 && has_colon_line(self->config, name)))
+        return arena_printf(
+            arena, "the profile '%s' has a line KEY: VALUE, which is skipped: write KEY = VALUE",
+            name);
+    struct profile other = *self;
+    other.name = either(variable("AWS_DEFAULT_PROFILE"), name);
+    if (strcmp(other.name, name) != 0 &&
+        (!profile_exists(&other) ||
+         strcmp(either(profile_get(&other, "region"), region), region) != 0))
+        return DEFAULT_PROFILE_SKIPPED;
+    return NULL;
+}
+
 /* ── The bucket's address ── */
 
 static const char *custom_endpoint(const struct profile *profile)
@@ -270,6 +318,7 @@ err s3_settings_load(const char *place, struct arena *arena, struct s3_settings 
     if (self.kms_key && (!uses_kms || !fits_header(self.kms_key)))
         return refuse("BACKUP_S3_KMS_KEY must be a key's ID, beside BACKUP_S3_ENCRYPTION=aws:kms",
                       ret_reason);
+    self.caveat = find_passed_over(&profile, self.region);
     TRY(find_bucket(&self, bucket, &profile, ret_reason));
     *ret_settings = self;
     return OK;
@@ -384,7 +433,7 @@ static const char *find_unsupported(const struct profile *profile)
     if (strcmp(other.name, profile->name) != 0 &&
         (unsupported_key(&other) || profile_get(&other, "aws_access_key_id") ||
          profile_get(&other, "credential_process") || profile_get(&other, "role_arn")))
-        return "AWS_DEFAULT_PROFILE is not supported: set AWS_PROFILE in its place";
+        return DEFAULT_PROFILE_SKIPPED;
     if (variable("AWS_CREDENTIAL_FILE") || has_boto_key(profile->arena))
         return "AWS_CREDENTIAL_FILE and BOTO_CONFIG are not supported: put the key into a profile";
     return NULL;
@@ -394,10 +443,8 @@ static const char *find_unsupported(const struct profile *profile)
 static const char *find_other_identity(const struct profile *profile)
 {
     struct arena *arena = profile->arena;
-    if (strcmp(profile->name, "default") != 0 &&
-        !has_section(profile->credentials, profile->name) &&
-        !has_section(profile->config, arena_printf(arena, "profile %s", profile->name)))
-        return arena_printf(arena, "the profile '%s' does not exist", profile->name);
+    if (!profile_exists(profile))
+        return find_passed_over(profile, "");
     if (profile_get(profile, "aws_access_key_id"))
         return arena_printf(arena, "the profile '%s' lacks aws_secret_access_key", profile->name);
     return find_unsupported(profile);

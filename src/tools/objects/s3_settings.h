@@ -16,6 +16,7 @@ struct s3_settings {
     const char *ca_bundle;  /* NULL: the system's authorities */
     const char *encryption; /* NULL: the bucket's default */
     const char *kms_key;    /* may be NULL */
+    const char *caveat;     /* why Amazon's tools may use another region or server; or NULL */
 };
 
 struct s3_credentials {

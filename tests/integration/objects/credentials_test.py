@@ -221,6 +221,17 @@ def a_skipped_identity_is_named(work):
         assert "(" not in denied(site.place.having(**variables))
     config.write_text("[default]\naws_access_key_id: stale\naws_secret_access_key: stale\nregion: eu-west-1 # Ireland")
     site.place.do("put", "b")
+    for text, variables, words in (
+            ("[default]\nregion: eu-west-1", {}, "write KEY = VALUE"),
+            ('[profile "a"]\nregion = eu-west-1', {"AWS_PROFILE": "a"}, "remove the quotes"),
+            ("[profile backup]\nregion = eu-west-1", {"AWS_PROFILE": "bakup"}, "'bakup' does not exist"),
+            ("[profile a]\nregion = eu-west-1", {"AWS_DEFAULT_PROFILE": "a"}, "set AWS_PROFILE")):
+        config.write_text(text)
+        place = site.place.having(AWS_ACCESS_KEY_ID=s3.KEY_ID, AWS_SECRET_ACCESS_KEY=s3.SECRET, **variables)
+        site.mock.fault = lambda request: s3.error(400, "AuthorizationHeaderMalformed")
+        assert words in place.attempt("put", "a")[1], text
+        site.mock.fault = lambda request: None
+        place.do("put", "region-" + text.encode().hex())
 
     config.write_text(f"[default]\nrole_arn = a\naws_access_key_id = {s3.KEY_ID}\naws_secret_access_key = {s3.SECRET}")
     site.place.do("put", "c")
