@@ -143,6 +143,8 @@ check_upgrade() {
 check_password() { # the member's flags
     local remedy="or replace the password by ALLOW_NONE_AUTHENTICATION=yes and run \`etcdctl auth enable\` yourself"
     [[ $password != *[$'\r\n']* ]] || refuse "ETCD_ROOT_PASSWORD has a line break; remove that"
+    [[ $password != @($'\xef\xbb\xbf'*|[[:blank:]]*|*[[:blank:]]) ]] ||
+        say "root's password has a byte order mark or an outer blank; a login must include it"
     [[ ! ${ETCD_CONFIG_FILE-} && ! " $*" =~ \ --?config-file ]] ||
         refuse "ETCD_ROOT_PASSWORD cannot protect a member that has a configuration file; use variables, $remedy"
     [[ ${ETCD_ENABLE_V2-} != [1tT]* && ! " $* " =~ \ --?enable-v2(\ |=[1tT]) ]] ||

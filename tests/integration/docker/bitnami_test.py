@@ -155,6 +155,7 @@ def clients_log_in_with_the_same_file():
             with box.serving(START, variables):
                 ctl("--user=root:" + password, "put", "key", "value")
                 ctl("get", "key", status=1)
+            assert ("a login must include it" in box.path("log").read_text()) == (password != long)
     for content in "hidden".encode("utf-16"), ("x" + long).encode():
         with Container() as box:
             box.path("password").write_bytes(content)
