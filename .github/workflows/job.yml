@@ -57,8 +57,8 @@ jobs:
         if: inputs.keep
         with:
           path: ${{ inputs.keep }}
-          key: ${{ inputs.name }}-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: ${{ inputs.name }}-
+          key: ${{ inputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: ${{ inputs.name }}/ # a prefix; with a hyphen, `search` would match `search-long`
       - uses: actions/download-artifact@v4
         if: inputs.takes
         with:
