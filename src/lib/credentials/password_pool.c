@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/crc.h"
 #include "credentials/fair_queue.h"
+#include "credentials/login_cache.h"
 #include "io/background.h"
 #include "io/resources.h"
 
@@ -25,6 +26,7 @@
 #define WRITTEN_MS    1000               /* rule 7 holds for this long after a write */
 #define HELP_NS       UINT64_C(10000000) /* the dispatcher begins no further job after this */
 #define REST_FACTOR   4                  /* it rests this many times as long as it has worked */
+#define BUSY_MS       60000              /* rule 9 holds for this long after a worker has starved */
 #define STARVED_SHARE 10                 /* workers starve below one tenth of a core */
 
 struct work {
@@ -38,6 +40,8 @@ struct work {
 
 struct password_job {
     struct work work;
+    struct login_digest digest; /* of a check whose turn has come, if has_digest */
+    bool has_digest;
     struct password_pool *pool;
     struct fair_item item;
     atomic_bool queued; /* changed under the pool's lock */
@@ -69,7 +73,9 @@ struct password_pool {
     bool started;            /* under the lock */
     pthread_t dispatcher;
     /* Used by the dispatcher only. */
+    struct login_cache logins;
     uint64_t jobs_assigned;
+    uint64_t busy_until_ms;
     unsigned worker_count;
     unsigned workers_max;
     struct worker workers[];
@@ -98,6 +104,7 @@ static void job_report(struct io_task *task)
 static void job_finish(struct password_job *job, err result)
 {
     explicit_bzero(job->work.password, sizeof(job->work.password));
+    explicit_bzero(&job->digest, sizeof(job->digest));
     job->work.result = result;
     job->task.run = job_report;
     io_loop_post(job->loop, &job->task);
@@ -140,6 +147,7 @@ static void pool_unref(struct password_pool *self)
     sem_destroy(&self->wake);
     pthread_mutex_destroy(&self->lock);
     fair_queue_done(&self->queue);
+    explicit_bzero(&self->logins, sizeof(self->logins));
     free(self);
 }
 
@@ -187,6 +195,28 @@ static struct worker *free_worker(struct password_pool *self)
 
 /* ---- the dispatcher --------------------------------------------------------------------- */
 
+/* The next job that needs bcrypt, or NULL. Call it only when that job can begin (rule 8). */
+static struct password_job *next_job(struct password_pool *self)
+{
+    for (struct password_job *job; (job = pop_job(self)); job_finish(job, OK)) {
+        const struct work *work = &job->work;
+        job->has_digest =
+            work->check &&
+            login_cache_digest(&self->logins, &work->hash,
+                               bytes_of(work->password, work->password_len), &job->digest);
+        if (!job->has_digest || !login_cache_has(&self->logins, &job->digest, clock_mono_ms()))
+            return job;
+    }
+    return NULL;
+}
+
+static void finish_hashed(struct password_pool *self, struct password_job *job, err result)
+{
+    if (job->has_digest && err_ok(result))
+        login_cache_add(&self->logins, &job->digest, clock_mono_ms());
+    job_finish(job, result);
+}
+
 static void collect_results(struct password_pool *self)
 {
     for (unsigned i = 0; i < self->worker_count; i++) {
@@ -194,7 +224,7 @@ static void collect_results(struct password_pool *self)
         if (!worker->job || worker->busy)
             continue;
         worker->job->work.hash = worker->work.hash;
-        job_finish(TAKE(worker->job), worker->work.result);
+        finish_hashed(self, TAKE(worker->job), worker->work.result);
     }
 }
 
@@ -202,7 +232,7 @@ static void assign_jobs(struct password_pool *self)
 {
     while (jobs_wait(self)) {
         struct worker *worker = free_worker(self);
-        struct password_job *job = worker ? pop_job(self) : NULL;
+        struct password_job *job = worker ? next_job(self) : NULL;
         if (!job)
             return;
         worker->job = job;
@@ -228,7 +258,10 @@ static struct worker *worker_with_oldest_job(struct password_pool *self)
 static struct password_job *take_over_job(struct password_pool *self)
 {
     struct worker *worker = worker_with_oldest_job(self);
-    return worker ? TAKE(worker->job) : pop_job(self);
+    if (!worker)
+        return next_job(self);
+    self->busy_until_ms = clock_mono_ms() + BUSY_MS;
+    return TAKE(worker->job);
 }
 
 static uint64_t cpu_ns(clockid_t clock)
@@ -246,11 +279,16 @@ static uint64_t workers_cpu_ns(const struct password_pool *self)
     return sum_ns;
 }
 
+static void sleep_until(struct password_pool *self, uint64_t end_ns)
+{
+    const struct timespec end = {(time_t)(end_ns / NS_PER_S), (long)(end_ns % NS_PER_S)};
+    (void)sem_clockwait(&self->wake, CLOCK_MONOTONIC, &end);
+}
+
 /* Keeps the workers supplied for `span_ns`. False if the jobs have run out or the pool stops. */
 static bool dispatch_for(struct password_pool *self, uint64_t span_ns)
 {
     uint64_t end_ns = clock_mono_ns() + span_ns;
-    const struct timespec end = {(time_t)(end_ns / NS_PER_S), (long)(end_ns % NS_PER_S)};
     for (;;) {
         collect_results(self);
         assign_jobs(self);
@@ -258,21 +296,30 @@ static bool dispatch_for(struct password_pool *self, uint64_t span_ns)
             return false;
         if (clock_mono_ns() >= end_ns)
             return true;
-        (void)sem_clockwait(&self->wake, CLOCK_MONOTONIC, &end);
+        sleep_until(self, end_ns);
     }
 }
 
-/* Does jobs at normal priority. Returns the CPU time that this took. */
+/* Does jobs at normal priority. Returns until when the dispatcher must then rest. */
 static uint64_t help_workers(struct password_pool *self)
 {
     uint64_t start_ns = cpu_ns(CLOCK_THREAD_CPUTIME_ID);
     uint64_t spent_ns = 0;
     for (struct password_job *job; spent_ns < HELP_NS && (job = take_over_job(self));) {
         work_run(&job->work);
-        job_finish(job, job->work.result);
+        finish_hashed(self, job, job->work.result);
         spent_ns = cpu_ns(CLOCK_THREAD_CPUTIME_ID) - start_ns;
     }
-    return spent_ns;
+    return clock_mono_ns() + spent_ns * REST_FACTOR;
+}
+
+static void wait_for_jobs(struct password_pool *self)
+{
+    uint64_t expiry_ms = login_cache_expire(&self->logins, clock_mono_ms());
+    if (expiry_ms == UINT64_MAX)
+        (void)sem_wait(&self->wake);
+    else
+        sleep_until(self, expiry_ms * NS_PER_MS);
 }
 
 static void *dispatcher_main(void *ctx)
@@ -281,17 +328,18 @@ static void *dispatcher_main(void *ctx)
     uint64_t rest_until_ns = 0;
     (void)pthread_setname_np(pthread_self(), "passwords");
     while (!self->stopping) {
+        if (clock_mono_ms() < self->busy_until_ms && clock_mono_ns() >= rest_until_ns &&
+            !worker_with_oldest_job(self))
+            rest_until_ns = help_workers(self);
         uint64_t before_ns = workers_cpu_ns(self);
         if (!dispatch_for(self, HELP_NS * REST_FACTOR)) {
             if (!self->stopping)
-                (void)sem_wait(&self->wake);
+                wait_for_jobs(self);
             continue;
         }
         bool starved = workers_cpu_ns(self) - before_ns < HELP_NS * REST_FACTOR / STARVED_SHARE;
-        if (starved && clock_mono_ns() >= rest_until_ns) {
-            uint64_t spent_ns = help_workers(self);
-            rest_until_ns = clock_mono_ns() + spent_ns * REST_FACTOR;
-        }
+        if (starved && clock_mono_ns() >= rest_until_ns)
+            rest_until_ns = help_workers(self);
     }
     return NULL;
 }

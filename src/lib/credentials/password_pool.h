@@ -10,6 +10,10 @@
  *  6. The pool copies each password, and wipes its copies when the work is done.
  *  7. While keys are being written, one core is left free. A write wakes several threads in turn,
  *     and without an idle core each may wait for the scheduler's next tick, whatever its priority.
+ *  8. A password that has lately matched is not hashed again (login_cache.h). The pool looks there
+ *     only when the job could begin, and a miss then takes that turn, so guessing gets no faster.
+ *  9. A worker cannot be stopped, so a job that is taken from a starved one is hashed twice. After
+ *     that, the share of rule 2 is used first for a minute.
  *
  * Thread: one pool serves all loops. A job is posted, cancelled and reported on its own loop.
  * Owns: its threads and jobs. */
