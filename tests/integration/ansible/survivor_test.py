@@ -55,6 +55,18 @@ def recover(site):
     site.hosts["etcd3"].sh("cd /var/lib/etcd && ls old-*/member/wal && ! ls -d restore-*")
 
 
+def the_standby_takes_over(site):
+    """As docs/operating/standby.md says."""
+    site.ctl("put key shared")
+    site.hosts["etcd4"].sh(". /etc/profile.d/coracle*; ETCDCTL_ENDPOINTS=https://192.168.0.14:2379 etcdctl get key")
+    for name in THREE:
+        site.lose(name)
+        del site.inventory[name]
+    site.inventory["etcd4"]["coracle_replica"] = "false"
+    site.follow(HEADING)
+    assert site.ctl("get key") == "key\nshared\n" and list(site.members()) == ["etcd4"]
+
+
 if __name__ == "__main__":
-    main(deploy, lose_the_majority, every_way_leads_to_the_survivor, recover)
+    main(deploy, lose_the_majority, every_way_leads_to_the_survivor, recover, the_standby_takes_over)
     check_all_ran()
