@@ -56,7 +56,8 @@ static err copy_store(struct boot *boot, const struct staged_store *staged, int6
     const struct snapshot_moment moment = {.view = mvcc_store_view(store),
                                            .members = state_members(boot->store.state),
                                            .index = staged->build.index,
-                                           .term = staged->term};
+                                           .term = staged->term,
+                                           .omits_bumps = true};
     struct snapshot_source *source;
     TRY(snapshot_source_new(&moment, mvcc_store_pins(store), 0, &source));
     err e = feed(source, moment.view, staged->fed);

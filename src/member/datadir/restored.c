@@ -54,6 +54,7 @@ err restored_make_store(struct restored *self, struct storage_build_config confi
     struct storage_build *build;
     TRY(origin_of_file(file, self->bump_revision, &metadata->origin));
     config.index = self->snapshot.index;
+    config.omits_bumps = self->bump_revision != 0;
     config.owner = (struct segment_owner){metadata->cluster_id, metadata->member_id};
     config.mark = (struct store_mark){metadata->log_id, metadata->origin};
     TRY(storage_build_begin(&config, &build));

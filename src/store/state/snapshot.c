@@ -55,6 +55,7 @@ struct snapshot_source {
     uint64_t nth;      /* and its number among those of this revision */
     uint64_t expected_bytes;
     uint64_t streamed; /* records */
+    bool omits_bumps;
     EVP_MD_CTX *digest;
     uint8_t sum[SNAPSHOT_DIGEST_BYTES];
 };
@@ -182,6 +183,7 @@ err snapshot_source_new(const struct snapshot_moment *moment, struct mvcc_pins *
     self->expected_bytes = moment->in_use_bytes;
     self->index = moment->index;
     self->term = moment->term;
+    self->omits_bumps = moment->omits_bumps;
     for (unsigned i = 0; i < BUCKET_COUNT; i++) {
         if (buckets[i] == MVCC_BUCKET_META)
             e = put_meta(self, moment);
@@ -377,6 +379,8 @@ static err stream_step(struct snapshot_source *self, const struct mvcc_view *vie
             return OK;
         if (step == MVCC_DUMP_ROW)
             TRY(revlog_read_ahead(view->log, row.seq, &self->ahead, &record, &self->dump.fault));
+        if (self->omits_bumps && record.kind == MVCC_PUT && !record.blob.len)
+            return OK;
         *ret_end = step == MVCC_DUMP_END;
     }
     self->streamed++;

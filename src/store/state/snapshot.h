@@ -32,6 +32,7 @@ struct snapshot_moment {
     const struct mvcc_reader *reader; /* who gets the snapshot; NULL: it is never cancelled */
     bool is_backup;        /* so it holds the v2 tree, which a member gets beside the file */
     uint64_t in_use_bytes; /* for the head of a stream */
+    bool omits_bumps;      /* of a stream: as in snapshot_load */
 };
 
 /* Fails: ERR_LIMIT if there is no free pin, or if the v2 tree is above 2 GiB. */

@@ -160,6 +160,8 @@ static err load_change(const struct snapshot_load *self, struct mvcc_store *stor
         return refuse(fault, "a key of an unknown form in the bucket key");
     struct mvcc_import change = {
         .main = at.main, .sub = at.sub, .tombstone = at.tombstone, .blob = value};
+    if (self->omits_bumps && !mvcc_import_has_key(&change))
+        return OK;
     err e =
         self->import ? self->import(self->import_ctx, &change) : mvcc_store_import(store, &change);
     return err_is(e, ERR_CORRUPT) ? refuse(fault, "a change that no store can hold") : e;

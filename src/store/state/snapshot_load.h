@@ -47,6 +47,9 @@ MUST err snapshot_facts_check_entry(enum mvcc_bucket bucket, struct bytes key, s
 struct snapshot_load {
     bool without_members; /* members and members_removed stay empty; set after begin */
     bool keys_alone;      /* the small buckets are left out; likewise */
+    /* Leaves out the changes without a key, because another follows. To etcd they are versions of
+     * one key, so its hash counts only the last. */
+    bool omits_bumps;
     /* If set, takes the changes of keys in place of mvcc_store_import. They come last. */
     err (*import)(void *ctx, const struct mvcc_import *change);
     void *import_ctx;

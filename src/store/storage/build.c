@@ -32,6 +32,7 @@ struct storage_build {
     struct mvcc_checkpoint_source source;
     struct sorted_import *sorted; /* NULL: the store has an index */
     struct snapshot_stream stream;
+    bool omits_bumps;
     bool store_is_open;
     bool is_closed;
     bool named; /* the directory has its final name */
@@ -103,6 +104,7 @@ err storage_build_begin(const struct storage_build_config *config, struct storag
     self->index = config->index;
     self->suffix = config->suffix ? config->suffix : "";
     self->given_up = config->given_up;
+    self->omits_bumps = config->omits_bumps;
     storage_store_name(config->index, STORE_UNFINISHED, self->name);
     epoch_init(&self->epoch);
     mailbox_init(&self->completions, NULL, NULL);
@@ -223,6 +225,7 @@ err storage_build_load(struct storage_build *self, const struct bolt_file *file,
     struct snapshot_load load;
     snapshot_load_begin(&load, file);
     load.without_members = without_members;
+    load.omits_bumps = self->omits_bumps;
     if (self->sorted) {
         load.import = sorted_import_note;
         load.import_ctx = self->sorted;

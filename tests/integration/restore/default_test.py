@@ -13,7 +13,7 @@ from harness import membership
 from harness.client import post, wait_leader, wait_same
 from harness.origins import Stopped, etcd_tools, shown, wait_one_history, write
 from harness.programs import etcdctl, run
-from harness.snapshots import Tools
+from harness.snapshots import Restored, Tools
 from harness.verdict import leave, run_cases
 
 ETCD = os.path.abspath(sys.argv[1])
@@ -113,6 +113,28 @@ def beside_etcd():
                 member.kill()
 
 
+def etcd_gives_the_same_hash():
+    """After several restores, and after a forced start. etcd would otherwise raise the alarm CORRUPT."""
+    def check():
+        write(member.start(), 1)
+        ours = post(member, "maintenance/hashkv")["hash"]
+        OURS.save(member, snapshot)
+        member.stop()
+        with Restored(etcd_tools(), snapshot) as theirs:
+            assert post(theirs.members[0], "maintenance/hashkv")["hash"] == ours
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        snapshot, _ = saved_and_gone_on(cluster)
+        member, = cluster.members
+        for _ in range(2):
+            restore(COMMANDS["etcdutl"], snapshot, member)
+            check()
+        member.start().wait_healthy()
+        membership.add(cluster, member, membership.new_member(cluster, "lost", ETCD))
+        member.stop()
+        member.flags = ["--force-new-cluster"]
+        check()
+
+
 def a_second_restore_passes_the_first():
     """The manual's command, twice for one file, and the second time on only two hosts."""
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
@@ -192,6 +214,7 @@ def names_stay_text():
 
 if __name__ == "__main__":
     run_cases([every_command_bumps_unless_told, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
-               etcds_data_counts_too, one_host_repeats_the_restore, a_standby_is_named, names_stay_text],
+               etcd_gives_the_same_hash, etcds_data_counts_too, one_host_repeats_the_restore, a_standby_is_named,
+               names_stay_text],
               only=sys.argv[2:], at_once=3)
     leave()
