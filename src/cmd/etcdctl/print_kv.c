@@ -1,4 +1,5 @@
 #include "auth/v2_keys.h"
+#include "base/number.h"
 #include "cli/text.h"
 #include "etcdctl/print.h"
 
@@ -65,24 +66,41 @@ static void simple_delete(const struct ctl *ctl, const Etcdserverpb__DeleteRange
 
 /* ---- fields ----------------------------------------------------------------------------- */
 
+/* A list has millions of these rows, which printf would make slow. */
+#define ROW_BYTES_MAX 64
+
+static char *put_name(char *at, const char *prefix, const char *name)
+{
+    *at++ = '"';
+    return stpcpy(stpcpy(stpcpy(at, prefix), name), "\" : ");
+}
+
 static void fields_bytes(const char *prefix, const char *name, ProtobufCBinaryData value)
 {
-    (void)printf("\"%s%s\" : ", prefix, name);
+    char row[ROW_BYTES_MAX];
+    (void)fwrite(row, 1, (size_t)(put_name(row, prefix, name) - row), stdout);
     text_quote(stdout, bytes_of_field(value));
     (void)putchar('\n');
+}
+
+static void fields_number(const char *prefix, const char *name, int64_t number)
+{
+    char row[ROW_BYTES_MAX], *end = number_put_signed(put_name(row, prefix, name), number);
+    *end++ = '\n';
+    (void)fwrite(row, 1, (size_t)(end - row), stdout);
 }
 
 void print_kv_fields(const struct ctl *ctl, const char *prefix, const Mvccpb__KeyValue *kv)
 {
     fields_bytes(prefix, "Key", kv->key);
-    (void)printf("\"%sCreateRevision\" : %" PRId64 "\n", prefix, kv->create_revision);
-    (void)printf("\"%sModRevision\" : %" PRId64 "\n", prefix, kv->mod_revision);
-    (void)printf("\"%sVersion\" : %" PRId64 "\n", prefix, kv->version);
+    fields_number(prefix, "CreateRevision", kv->create_revision);
+    fields_number(prefix, "ModRevision", kv->mod_revision);
+    fields_number(prefix, "Version", kv->version);
     fields_bytes(prefix, "Value", kv->value);
     if (ctl->options.hex)
         (void)printf("\"%sLease\" : %016" PRIx64 "\n", prefix, (uint64_t)kv->lease);
     else
-        (void)printf("\"%sLease\" : %" PRId64 "\n", prefix, kv->lease);
+        fields_number(prefix, "Lease", kv->lease);
 }
 
 static void fields_range(const struct ctl *ctl, const Etcdserverpb__RangeResponse *response)

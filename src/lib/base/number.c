@@ -109,3 +109,20 @@ bool bool_from_bytes(struct bytes text, bool *ret_value)
     }
     return false;
 }
+
+char *number_put(char *at, uint64_t number)
+{
+    char digits[NUMBER_DECIMALS_MAX], *end = digits + sizeof(digits), *first = end;
+    do
+        *--first = (char)('0' + number % 10);
+    while (number /= 10);
+    return mempcpy(at, first, (size_t)(end - first));
+}
+
+char *number_put_signed(char *at, int64_t number)
+{
+    if (number >= 0)
+        return number_put(at, (uint64_t)number);
+    *at++ = '-';
+    return number_put(at, -(uint64_t)number);
+}

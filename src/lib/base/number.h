@@ -18,5 +18,10 @@ bool number_from_bytes(struct bytes text, unsigned base, uint64_t max, uint64_t 
 bool number_take(struct bytes *text, unsigned base, uint64_t max, uint64_t *ret_number);
 /* The first `digits` characters, which must be lower-case hex digits, as in our files' names. */
 bool number_from_name(const char *name, size_t digits, uint64_t *ret_number);
+#define NUMBER_DECIMALS_MAX 20
+/* Writes the decimal digits without a NUL, and returns their end. It is far cheaper than printf. */
+char *number_put(char *at, uint64_t number);
+/* Likewise; the sign needs one byte more. */
+char *number_put_signed(char *at, int64_t number);
 /* 1, t, T, true, True, TRUE, and their opposites. False for any other text. */
 bool bool_from_bytes(struct bytes text, bool *ret_value);

@@ -64,6 +64,18 @@ static void strings_are_quoted_as_by_go(void **state)
     assert_quoted(BYTES_LIT("\U000323af\U000323b0"), "\"\U000323af\\U000323b0\"");
 }
 
+static void long_strings_are_quoted_whole(void **state)
+{
+    enum { LEN_MAX = 4200 };
+    static char plain[LEN_MAX + 8], want[LEN_MAX + 16];
+    for (size_t len = LEN_MAX - 200; len < LEN_MAX; len++) {
+        memset(plain, 'x', len);
+        (void)snprintf(plain + len, sizeof(plain) - len, "\U000e0001y");
+        (void)snprintf(want, sizeof(want), "\"%.*s\\U000e0001y\"", (int)len, plain);
+        assert_quoted(bytes_str(plain), want);
+    }
+}
+
 static void hex_shows_each_byte(void **state)
 {
     struct text text;
@@ -109,6 +121,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(sizes_read_as_go_humanize_writes_them),
         cmocka_unit_test(strings_are_quoted_as_by_go),
+        cmocka_unit_test(long_strings_are_quoted_whole),
         cmocka_unit_test(hex_shows_each_byte),
         cmocka_unit_test(tables_are_as_wide_as_their_widest_cell),
         cmocka_unit_test(a_table_without_rows_has_no_middle_rule),
