@@ -236,7 +236,7 @@ err rewrite_run(const struct rewrite_options *options, struct arena *arena, uint
                 uint64_t *ret_after, const char **ret_reason)
 {
     const char *path = arena_printf(arena, "%s/member/snap/db", options->data_dir);
-    int lock;
+    int lock = -1;
     err e = lock_db(path, options->lock_timeout_ms, &lock);
     if (e.code) {
         *ret_reason = err_is(e, ERR_LOCKED)
