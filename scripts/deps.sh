@@ -123,7 +123,7 @@ case ${1:-} in
 --test) install $build $essential $full $lint ;;
 --static) install $build $static ;;
 --arm64) install $build $arm64 ;;
---release | --long)
+--release)
     install $build $essential $full $lint $static $arm64 $release
     install_mkdocs || echo "deps.sh: pip cannot get MkDocs; the site's test will be skipped" >&2
     ;;
@@ -157,12 +157,12 @@ fi
 $known || scripts/building/deps-check.sh
 
 case ${1:-} in
---lint | --test | --release | --long)
+--lint | --test | --release)
     pip_install python ruff==0.17.8 || echo "deps.sh: pip cannot get ruff; its gate will be skipped" >&2
     ;;
 esac
 case ${1:-} in
---essential | --full | --test | --release | --long)
+--essential | --full | --test | --release)
     scripts/building/etcd-3.4.sh || echo "deps.sh: etcd 3.4 cannot be had; its tests will be skipped" >&2
     ;;
 esac

@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 depth=""
 build=build-clang
 case "${1:-}" in
-"" | --in) changed=$(scripts/gates/changed.sh) ;; # 0.4.0 took --in BUILD
+"") changed=$(scripts/gates/changed.sh) ;;
 --quick) changed=$(scripts/gates/changed.sh --uncommitted) ;;
 --all) changed=$(scripts/gates/changed.sh && find src packaging -type f) depth=--deep ;;
 *)

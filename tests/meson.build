@@ -1,3 +1,5 @@
+cmocka_dep = declare_dependency(dependencies: cmocka_dep,
+  link_whole: static_library('one_case', 'harness/one_case.c', dependencies: cmocka_dep))
 subdir('harness')
 debian_python = find_program('/usr/bin/python3') # it has the client libraries
 harness_path = {'PYTHONPATH': meson.current_source_dir()}
@@ -16,6 +18,7 @@ subdir('fuzz')
 # TIER is 'quick', 'essential', 'ordinary', 'release' or 'search' (docs/internals/testing.md). The search appends
 # --seed N to a row's arguments. The options may be left out:
 #
+#   topics   further topics of the row, beyond the words of its name
 #   fronts   the members' client threads, if the test depends on them; otherwise a seed picks (harness/client_threads.py)
 #   build    'plain' for a test that cannot run under the address sanitizer, 'threads' for the thread sanitizer
 #   alone    true if no other test may run beside it
@@ -48,8 +51,12 @@ foreach kind : ['integration', 'interop']
       apart = tier in ['quick', 'essential'] or options.get('build', '') == 'threads'
       fronts = {'CORACLE_TEST_NAME': row[0], 'CORACLE_TEST_FRONTS': apart ? '3 32' : '0 3 32'}
     endif
+    topics = []
+    foreach topic : options.get('topics', [])
+      topics += 'topic-' + topic
+    endforeach
     test(row[0], debian_python, args: row[2],
-      suite: [kind, tier] + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []) + room
+      suite: [kind, tier] + topics + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []) + room
         + (options.get('rotates', false) ? ['rotates'] : []),
       env: harness_path + fronts + options.get('env', {}),
       timeout: options.get('timeout', tier in ['release', 'search'] ? 450 : 240),

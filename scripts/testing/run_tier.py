@@ -49,7 +49,7 @@ RUNS = {"quick": Run({"quick"}, "--essential"),
 
 
 def is_in_scope(test: Test, options: argparse.Namespace) -> bool:
-    if test.topic() in options.topic:
+    if test.topics() & set(options.topic):
         return True
     return "patch" in test.suites if options.run == "patch" else not options.topic
 
@@ -80,11 +80,19 @@ def resting_rows(known: list[Test], options: argparse.Namespace) -> list[str]:
     return [name for number, name in enumerate(names) if (number - seed) % ROTATION_SEEDS]
 
 
+def with_case(tests: list[Test], name: str) -> list[Test]:
+    """If rows divide a script's cases among them by their arguments, only those that name the case."""
+    having = [test for test in tests if test.has_case(name)]
+    divided = {test.sources for test in having if name in test.command}
+    return [test for test in having if name in test.command or test.sources not in divided]
+
+
 def chosen_tests(known: list[Test], options: argparse.Namespace, times: Times) -> list[Test]:
     """The parts take about equally long. Tiers without measured times are dealt like cards, the longest tests first."""
     number, count = options.part
     resting = resting_rows(known, options)
     tests = [test for test in known if builds_of(test, options) and test.name not in resting]
+    tests = with_case(tests, options.case) if options.case else tests
     if options.run == "release":
         costs = {test.name: sum(busy_s(demand(test, kind, times)) for kind in sorted(builds_of(test, options)))
                  for test in tests}
@@ -113,7 +121,7 @@ def known_tests(kind: str) -> list[Test]:
 
 
 def is_whole_release(options: argparse.Namespace) -> bool:
-    return options.run == "release" and not options.topic
+    return options.run == "release" and not options.topic and not options.case
 
 
 def foreign_needs_command(tests: list[Test]) -> list[str]:
@@ -124,7 +132,7 @@ def foreign_needs_command(tests: list[Test]) -> list[str]:
 def foreign_command(tests: list[Test], options: argparse.Namespace) -> list[str]:
     """Builds others' programs. All of them would take longer than a few rows of the release tier do."""
     group = RUNS[options.run].foreign
-    if group != "all" or is_whole_release(options):
+    if not options.case and (group != "all" or is_whole_release(options)):
         return [sys.executable, "-B", "-m", "harness.foreign", group]
     return foreign_needs_command(tests)
 
@@ -141,12 +149,15 @@ def prepare(options: argparse.Namespace, tally: Tally, times: Times) -> list[Job
     if not build("configure", [BUILD_SCRIPT, first, "build.ninja"]):
         return []
     known = known_tests(first)
-    topics = {test.topic() for test in known}
-    if unknown := set(options.topic) - topics:
-        print("no such topic:", *unknown, "\nthe topics are:", *sorted(topics), file=sys.stderr)
+    if unknown := set(options.topic).difference(*(test.topics() for test in known)):
+        print("no such topic:", *unknown, "\na topic is any word of a test's name, such as:",
+              *sorted({test.topic() for test in known}), file=sys.stderr)
         sys.exit(2)
     jobs = []
     wanted = chosen_tests(known, options, times)
+    if options.case and not wanted:
+        print(f"no test of this run has a case {options.case}; try --release", file=sys.stderr)
+        sys.exit(2)
     print_list("left to other values of CORACLE_TEST_SEED", resting_rows(known, options))
     for kind in sorted({kind for test in wanted for kind in builds_of(test, options)}):
         chosen = {test.name: test for test in wanted if kind in builds_of(test, options)}
@@ -175,8 +186,8 @@ def run_all(options: argparse.Namespace, tally: Tally) -> None:
         shutil.rmtree(folder_of("coverage") / "profiles", ignore_errors=True)
     tally.stage(f"{len(jobs)} tests")
     jobs, choose = scheduled(jobs, options, times)
-    # A soak has other arguments, so it says nothing about its row.
-    results = run_jobs(jobs) if options.soak else run_recorded(jobs, commit, options.resume, choose)
+    # A soak or a single case says nothing about its row.
+    results = run_jobs(jobs) if options.soak or options.case else run_recorded(jobs, commit, options.resume, choose)
     with contextlib.closing(results):
         for count, result in enumerate(results, 1):
             tally.add(result, f"{count}/{len(jobs)}")
@@ -214,6 +225,7 @@ def read_options() -> argparse.Namespace:
         parser.add_argument("--" + run, dest="run", action="store_const", const=run, help=text)
     parser.add_argument("--topic", action="append", default=[], metavar="NAME",
                         help="only this topic of --full or --release, or also this one with --patch; may be repeated")
+    parser.add_argument("--case", metavar="NAME", help="only the case with this function's name, in C or Python")
     parser.add_argument("--part", type=part, default=(1, 1), metavar="K/N",
                         help="only the Kth of N parts, which together hold each test once")
     parser.add_argument("--resume", action="store_true", help="do not repeat the tests that passed in their last run")
@@ -229,20 +241,10 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--no-install", action="store_true", help="take the machine as it is")
     parser.add_argument("--soak", nargs=argparse.REMAINDER,
                         help="PATTERN [ARGUMENT...]: the tests whose names match, with more arguments and no timeout")
-    # The options of 0.4.0. Three of its shards were no tests; all others are now the release tier.
-    parser.add_argument("--long", dest="run", nargs="?", const="release", help=argparse.SUPPRESS,
-                        type=lambda shard: shard if shard in ("fuzz", "tidy", "coverage") else "release")
-    parser.add_argument("--minutes", type=float, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    if options.run == "tidy":
-        os.execv("scripts/gates.sh", ["scripts/gates.sh", "--all"])
-    if options.run == "fuzz":
-        options.soak = ["fuzz-*"]
-    if options.minutes:
-        print("--minutes has no effect: interrupt the run, and go on with --resume", file=sys.stderr)
     if options.soak == []:
         parser.error("--soak needs the name of a test")
-    options.run = "soak" if options.soak else options.run or ("full" if options.topic else "essential")
+    options.run = "soak" if options.soak else options.run or ("full" if options.topic or options.case else "essential")
     options.fast |= options.run == "quick"
     if options.action == "plan" and options.run != "release":
         parser.error("--plan needs --release")
@@ -256,7 +258,7 @@ def main() -> int:
     options = read_options()
     if options.action in ("status", "plan", "save-times"):
         return use_records(options)
-    os.environ.update(SANITIZER_OPTIONS, PYTHONPATH=str(ROOT / "tests"))
+    os.environ.update(SANITIZER_OPTIONS, PYTHONPATH=str(ROOT / "tests"), CORACLE_TEST_CASE=options.case or "")
     # A background job of a shell ignores SIGINT, and the tests would inherit that.
     for number in signal.SIGINT, signal.SIGTERM:
         signal.signal(number, signal.default_int_handler)

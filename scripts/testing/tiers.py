@@ -30,6 +30,7 @@ class Test:
     targets: tuple[str, ...]  # for ninja
     timeout_s: float
     is_parallel: bool
+    sources: tuple[str, ...] = ()  # its script, or those of its program
 
     def tiers(self) -> frozenset[str]:
         named = self.suites & TIERS
@@ -37,6 +38,16 @@ class Test:
 
     def topic(self) -> str:
         return re.split(r"[-_ ]", self.name)[0]
+
+    def topics(self) -> frozenset[str]:
+        """Each word of its name, with and without a plural's s, and what its suites `topic-NAME` add."""
+        words = set(re.split(r"[^a-zA-Z0-9]+", self.name))
+        named = {suite.removeprefix("topic-") for suite in self.suites if suite.startswith("topic-")}
+        return frozenset(words | {word.removesuffix("s") for word in words} | named)
+
+    def has_case(self, name: str) -> bool:
+        pattern = re.compile(rf"(^def |cmocka_unit_test\w*\(\s*){re.escape(name)}\b", re.MULTILINE)
+        return any(pattern.search(Path(source).read_text()) for source in self.sources)
 
     def starts_members(self) -> bool:
         return bool(self.suites & {"integration", "interop"})
@@ -59,13 +70,17 @@ def introspect(build: Path, what: str) -> list[dict[str, Any]]:
 def tests_of(build: Path) -> list[Test]:
     folder = str(build.resolve()) + "/"
     files = {target["id"]: target["filename"][0].removeprefix(folder) for target in introspect(build, "targets")}
+    sources = {target["filename"][0]: [source for group in target["target_sources"]
+                                       for source in group.get("sources", [])]
+               for target in introspect(build, "targets")}
     return [Test(name=test["name"],
                  suites=frozenset(suite.partition(":")[2] for suite in test["suite"]),
                  command=tuple(test["cmd"]),
                  environment=test["env"],
                  targets=tuple(files[target] for target in test["depends"] if target in files),
                  timeout_s=test["timeout"],
-                 is_parallel=test["is_parallel"])
+                 is_parallel=test["is_parallel"],
+                 sources=(*sources.get(test["cmd"][0], []), *(word for word in test["cmd"] if word.endswith(".py"))))
             for test in introspect(build, "tests")]
 
 

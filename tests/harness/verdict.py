@@ -53,8 +53,12 @@ def leave(status=0):
     _exit(status or 0)
 
 
+_found_case = []  # for each call of run_cases under CORACLE_TEST_CASE
+
+
 def run_cases(cases, *args, only=(), at_once=1):
-    """Calls each function with the arguments, or those that `only` names. Cases that have clusters of their own and
+    """Calls each function with the arguments, or those that `only` and CORACLE_TEST_CASE name.
+    Cases that have clusters of their own and
     mostly wait can run several at once."""
     def run(case):
         begin = time.monotonic()
@@ -64,6 +68,9 @@ def run_cases(cases, *args, only=(), at_once=1):
     unknown = set(only) - {case.__name__ for case in cases}
     assert not unknown, "no such cases: %s" % sorted(unknown)
     chosen = [case for case in cases if not only or case.__name__ in only]
+    if wanted := os.environ.get("CORACLE_TEST_CASE"):
+        chosen = [case for case in chosen if case.__name__ == wanted]
+        _found_case.append(bool(chosen))
     with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
         list(pool.map(run, chosen) if at_once > 1 else (run(case) for case in chosen))  # map would hide a StopIteration
 
@@ -97,6 +104,9 @@ def _conclude():
         for fault in _faults:
             print("FAILED:", fault.splitlines()[0], file=sys.stderr)
         _exit(1)  # nothing else lets an exit function change the status
+    if _found_case and not any(_found_case):
+        print("these arguments do not run that case", file=sys.stderr)
+        _exit(SKIP)
 
 
 def _exit(status):

@@ -1,4 +1,6 @@
 # Spin's searches of the models (check.py). They need no program of ours, so they run in the build that every run has.
+model_topics = ['topic-raft', 'topic-rollback', 'topic-lease', 'topic-lock', 'topic-replica', 'topic-origin',
+  'topic-restore']
 foreach row : [
   ['names', 'quick', 'names'],
   ['essential', 'essential', 'essential'],
@@ -7,5 +9,5 @@ foreach row : [
   ['wide', 'search', 'search'],
 ]
   test('models-' + row[0], debian_python, args: [files('check.py'), row[2]], env: harness_path,
-    suite: ['models', row[1]], timeout: row[1] == 'search' ? 2700 : 300)
+    suite: ['models', row[1]] + model_topics, timeout: row[1] == 'search' ? 2700 : 300)
 endforeach

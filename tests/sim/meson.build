@@ -36,7 +36,8 @@ foreach t : [
   ['crash-sanitized', ['release'], 300, ['--crash-points', '--stride', '397']],
   ['crash-all', ['release', 'plain'], 900, ['--crash-points']],
 ]
-  test('sim-' + t[0], sim_exe, suite: ['sim'] + t[1], timeout: t[2], args: t[3])
+  topics = t[0].startswith('seeds') ? ['topic-kv', 'topic-watch', 'topic-lease', 'topic-raft'] : [] # their clients check these
+  test('sim-' + t[0], sim_exe, suite: ['sim'] + t[1] + topics, timeout: t[2], args: t[3])
 endforeach
 test('sim-usage', find_program('usage.sh'), suite: ['sim', 'ordinary', 'plain'], args: [sim_exe])
 test('sim-no-bugs', find_program('no_bugs.sh'), suite: ['sim', 'ordinary', 'plain'], args: [etcd_exe, sim_exe])

@@ -6,6 +6,7 @@ import io
 import os
 import re
 import signal
+import subprocess
 import sys
 import tempfile
 from pathlib import Path
@@ -103,8 +104,8 @@ def passes_of_other_commits_are_named(folder):
     assert status().endswith("\n2 passed at second, 1 at other commits, 1 remain\n"), status()
 
 
-def options_of(run, topics=(), part=(1, 1)):
-    return argparse.Namespace(run=run, topic=topics, soak=None, fast=False, part=part)
+def options_of(run, topics=(), part=(1, 1), case=None):
+    return argparse.Namespace(run=run, topic=topics, soak=None, fast=False, part=part, case=case)
 
 
 def the_parts_hold_each_test_once(_folder):
@@ -193,6 +194,27 @@ def a_patch_takes_the_marked_rows_and_its_topics(_folder):
         assert ("all" in foreign_command(known, options)) == builds_all
 
 
+def a_topic_has_all_kinds_of_tests(_folder):
+    rows = {"watch-live": "ordinary", "mvcc_watch_test": "unit", "replica lease": "unit", "sim-leases": "ordinary",
+            "sim-seeds": "ordinary topic-watch", "kv-answers": "ordinary"}
+    known = [Test(name, frozenset(suites.split()), (), {}, (), 1, True) for name, suites in rows.items()]
+    for topic, names in (("watch", {"watch-live", "mvcc_watch_test", "sim-seeds"}), ("lease", {"replica lease", "sim-leases"})):
+        assert {test.name for test in chosen_tests(known, options_of("full", [topic]), {})} == names
+
+
+def one_case_runs_alone(folder):
+    script, program = Path(folder, "cases_test.py"), Path(folder, "cases_test.c")
+    script.write_text("from harness.verdict import *\ndef one(): pass\ndef other(): assert 0\nrun_cases([one, other])\n")
+    program.write_text("cmocka_unit_test_setup(\n    one, set_up), cmocka_unit_test(one_more)")
+    known = [Test(name, frozenset(["ordinary"]), words, {}, (), 1, True, (str(source),))
+             for name, words, source in (("first", ("one",), script), ("second", ("other",), script), ("unit", (), program))]
+    for case, names in (("one", ["first", "unit"]), ("one_more", ["unit"]), ("on", [])):
+        assert [test.name for test in chosen_tests(known, options_of("full", case=case), {})] == names
+    for case, status in (("one", 0), ("other", 1), ("none", 77)):
+        done = subprocess.run([sys.executable, script], env=os.environ | {"CORACLE_TEST_CASE": case}, capture_output=True)
+        assert done.returncode == status, done
+
+
 def a_row_needs_only_the_programs_that_it_names(_folder):
     def needs(script, *arguments):
         return needs_of([str(TESTS / "integration" / script), *arguments])
@@ -207,6 +229,7 @@ with tempfile.TemporaryDirectory() as work:
     run_cases([every_end_is_counted, an_unlisted_skip_fails_only_a_strict_run, the_cpu_time_of_children_counts,
                an_interrupted_run_goes_on, a_failure_names_the_seed_of_its_threads, the_parts_hold_each_test_once,
                a_patch_takes_the_marked_rows_and_its_topics, a_row_needs_only_the_programs_that_it_names,
+               a_topic_has_all_kinds_of_tests, one_case_runs_alone,
                passes_of_other_commits_are_named, the_parts_of_a_release_follow_the_measured_times,
                four_seeds_take_each_rotating_row_once, only_a_release_heeds_the_measured_times,
                an_idle_row_overtakes_a_busy_one, only_whole_passes_are_saved, hosts_in_namespaces_have_a_fixed_weight], Path(work))
