@@ -70,6 +70,7 @@ struct mvcc_store {
     int64_t revision;
     int64_t compact_revision;
     uint64_t compact_seq;
+    uint64_t lease_moved_seq; /* as in a view */
     bool in_txn;
     uint32_t txn_changes;
 

@@ -159,6 +159,7 @@ err mvcc_store_open(struct mvcc_store *self, uint64_t last_seq, int64_t revision
     TRY(store_compaction_resume(self, finished, BUG(compaction_forgotten) ? finished : scheduled));
     /* Checkpoints of earlier releases hold only the newest rungs of a long ladder. */
     mvcc_index_extend_ladders(self->index, CHECKPOINT_RUNGS_MAX, readable_prev, self);
+    self->lease_moved_seq = self->seq;
     self->open = true;
     mvcc_store_publish(self);
     mvcc_store_retire(self);

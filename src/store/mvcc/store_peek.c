@@ -50,6 +50,7 @@ void mvcc_store_peek(const struct mvcc_store *self, struct mvcc_view *ret_view)
         .seq = self->seq,
         .compact_seq = self->compact_seq,
         .swept_seq = mvcc_store_swept_seq(self),
+        .lease_moved_seq = self->lease_moved_seq,
         .cancelled_seq = self->readers_cancelled ? self->compaction.seq : 0,
         .is_open = self->open,
         .revision = mvcc_txn_revision(self),

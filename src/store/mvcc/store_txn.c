@@ -104,6 +104,8 @@ err mvcc_txn_put(struct mvcc_store *self, const struct mvcc_put *put,
     if (put->key.len > MVCC_KEY_BYTES_MAX || mvcc_kv_bytes(&kv) > MVCC_BLOB_BYTES_MAX)
         return ERR_REQUEST_TOO_LARGE;
     store_change(self, &kv, MVCC_PUT, &before, ret_change);
+    if (live && kv.lease != before.lease)
+        self->lease_moved_seq = self->seq;
     return OK;
 }
 

@@ -112,8 +112,9 @@ static uint64_t view_start_above(const struct mvcc_head *head, uint64_t s)
     return low < head->rung_count ? head->rungs[low] : head->seq;
 }
 
-/* Goes back from a change above s. *ret_found false: the key had no change up to s. */
-static err view_go_back(const struct mvcc_view *self, uint64_t above, uint64_t s,
+/* Goes back from a change above s, and counts *version down at each step. *ret_found false: the key
+ * had no change up to s. */
+static err view_go_back(const struct mvcc_view *self, uint64_t above, uint64_t s, int64_t *version,
                         struct revlog_row *ret_row, bool *ret_found, struct revlog_fault *fault)
 {
     struct revlog_row row;
@@ -126,6 +127,7 @@ static err view_go_back(const struct mvcc_view *self, uint64_t above, uint64_t s
             *ret_found = false;
             return OK;
         }
+        *version -= *version > 0;
         e = revlog_row(self->log, prev, &row, fault);
         /* A change that cleaning dropped was dead at the floor, and the floor is at or below s. */
         if (err_is(e, ERR_NOT_FOUND) && prev <= s) {
@@ -163,11 +165,20 @@ err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head
     }
     struct revlog_row row;
     bool found;
-    TRY(view_go_back(self, view_start_above(head, s), s, &row, &found, fault));
+    uint64_t above = view_start_above(head, s);
+    /* The head usually tells all but the value, which spares a list of keys the old record. On a
+     * slow disk, writers would add such reads faster than the list makes them. */
+    int64_t version = above == head->seq && self->lease_moved_seq <= s ? head->version : 0;
+    TRY(view_go_back(self, above, s, &version, &row, &found, fault));
     *ret_found = found && !row.death;
     if (*ret_found)
-        *ret_state =
-            (struct mvcc_state){.seq = row.seq, .main = row.main, .blob_bytes = row.blob_bytes};
+        *ret_state = (struct mvcc_state){.seq = row.seq,
+                                         .main = row.main,
+                                         .blob_bytes = row.blob_bytes,
+                                         .has_meta = version > 0,
+                                         .create = version ? head->create : 0,
+                                         .version = version,
+                                         .lease = version ? head->lease : 0};
     return OK;
 }
 

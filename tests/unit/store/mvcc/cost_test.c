@@ -60,6 +60,27 @@ static void a_job_ends_though_no_page_stays_in_memory(void **state)
     rig_done(&rig);
 }
 
+static void a_list_of_keys_reads_no_value_of_a_key_that_has_changed_since(void **state)
+{
+    struct rig rig;
+    put_large_values(&rig);
+    rig_put(&rig, "a", "newer");
+    rig_put(&rig, "a", "newest");
+    rig_publish(&rig);
+    const struct mvcc_range_options options = {.span = mvcc_span_of(BYTES_LIT("a"), BYTES_LIT("z")),
+                                               .keys_only = true};
+    struct mvcc_range range;
+    enum mvcc_range_step step = MVCC_RANGE_MORE;
+    unsigned budget = 150;
+    mvcc_range_init(&range, &options, 10);
+    IN_SLICE(&rig, &budget, mvcc_range_run(&range, mvcc_store_view(rig.store), &budget, &step));
+    assert_int_equal(step, MVCC_RANGE_ITEM);
+    assert_int_equal(range.item.version, 1);
+    assert_in_range(budget, 140, 150);
+    mvcc_range_done(&range);
+    rig_done(&rig);
+}
+
 static struct mvcc_head head_of(const struct rig *rig)
 {
     struct mvcc_head head;
@@ -139,6 +160,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_is_charged_by_its_bytes),
         cmocka_unit_test(a_job_ends_though_no_page_stays_in_memory),
+        cmocka_unit_test(a_list_of_keys_reads_no_value_of_a_key_that_has_changed_since),
         cmocka_unit_test(old_versions_stay_near_after_restarts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
