@@ -185,7 +185,10 @@ class Play:
         """Also the two mistakes: a forced start, and the takeover's commands beside a healthy first site."""
         members = self.reader.members
         pids = [host.main_pid() for host in members]
-        self.reader.follow(PAGE, "Drill")
+        *steps, spares = blocks(PAGE, "Drill")
+        for block in steps:
+            self.reader.run(block)
+        assert [said.count("\n") for said in self.reader.run(spares)] == [1, 1]
         self.takeover_does_nothing("has a leader")
         self.standby.sh("echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/etcd/etcd.conf; ! systemctl restart etcd")
         self.standby.sh("sed -i /^ETCD_FORCE_NEW_CLUSTER=/d /etc/etcd/etcd.conf")
@@ -217,7 +220,17 @@ class Play:
         reader.run(blocks(PAGE, "Go back")[-1])
         self.start_replica()
 
-    def take_over(self):
+    def add_second_standby(self):
+        """It stops before the line fails, so that it has the older data."""
+        second = self.standbys[1]
+        start, add = blocks(PAGE, "Start the replica")
+        self.reader.run(start, [second])
+        enter(self.admin, add[0].replace("standby1", "standby2").replace("1.11", "1.12"), repeat=True)
+        enter(second, "curl -sf http://192.168.1.12:2381/readyz && systemctl stop etcd", repeat=True)
+        second.may_exit(0)
+        return second
+
+    def take_over(self, second_standby=None):
         """The line fails first, so the first site accepts writes that the standby never gets. Returns those."""
         reader, admin, writer = self.reader, self.admin, self.writer
         fence, ask_archive, make_cluster, move_clients, *grow = blocks(PAGE, "Take over")
@@ -228,7 +241,10 @@ class Play:
             enter(self.standby, "! curl -sf http://192.168.1.11:2381/readyz", repeat=True)
             reader.run(fence)
         enter(admin, "! (%s)" % blocks(PAGE, "Drill")[0][0].splitlines()[1])
+        admin.sh("rm -f /root/copy.db")
         reader.run(ask_archive)
+        if second_standby:
+            second_standby.sh("systemctl start --no-block etcd")
         began = time.monotonic()
         self.shared_revision = int(re.search(r"shares with the old cluster is (\d+)", reader.run(make_cluster)[0])[1])
         enter(admin, "ETCDCTL_ENDPOINTS=https://192.168.1.11:2379 " + AS_APP + "put /app/config green", "OK\n")
@@ -242,6 +258,8 @@ class Play:
         enter(admin, "timeout 60 etcdctl watch /app/ --prefix --rev %d 2>&1 | grep compacted" % (max(revisions) + 1))
         self.set_line()
         self.first_site_returns()
+        if second_standby:
+            enter(second_standby, "ls /var/lib/etcd/member/forced-out", repeat=True)
         with writer.writing(STANDBYS):
             for block in grow:
                 reader.run(block)
@@ -314,8 +332,8 @@ def main(build, switch):
             play.drill()
         play.check(moments)
         play.give_up()
-        for _ in range(2):
-            play.recover(play.take_over())
+        for has_two in True, False:
+            play.recover(play.take_over(play.add_second_standby() if has_two else None))
             play.check(moments)
             play.go_back()
             play.check(moments)

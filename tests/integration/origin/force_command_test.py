@@ -179,7 +179,7 @@ def the_archive_is_compared_without_a_leader():
         archive_up_to(shared)
         assert "lacks nothing" in compare(status=0)
         standby.stop()
-        archive_up_to(write(voter, 30))
+        archive_up_to(write(voter, 30, b"lost"))
         archiver.kill()
         voter.kill()
         assert shown(standby.start())[0] == shared
@@ -191,6 +191,11 @@ def the_archive_is_compared_without_a_leader():
         standby.start().wait_healthy()
         wait_one_history([standby])
         assert "has parted them" in compare(status=1)
+        archive.snapshot()
+        revert = ETCD + "ctl", "--endpoints", standby.client, "revert", "", "--prefix", "--from", archive.output, "--shared", shared
+        preview = run(*revert)
+        run(*revert, "--apply", *re.search(r"--seen[ =]\S+", preview.stdout + preview.stderr)[0].split())
+        assert shown(standby)[1] == b"lost"
 
 
 if __name__ == "__main__":
