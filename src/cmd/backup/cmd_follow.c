@@ -159,18 +159,24 @@ static bool joins(pthread_t thread, uint64_t until_ms)
     return true;
 }
 
+static pthread_t start_thread(void *(*run)(void *), struct follow *follow)
+{
+    pthread_t thread;
+    err_exit_if(pthread_create(&thread, NULL, run, follow), "start a thread");
+    return thread;
+}
+
 /* Fails if changes that had arrived could not be stored, or the one base was not taken. */
 static int run_threads(struct ctl *ctl, const struct follow_settings *settings)
 {
     struct follow follow;
-    pthread_t watcher, writer, keeper, pruner, merger, driller;
     follow_init(&follow, settings);
-    err_exit_if(pthread_create(&writer, NULL, follow_writer_main, &follow) ?:
-          pthread_create(&watcher, NULL, follow_watcher_main, &follow) ?:
-          pthread_create(&keeper, NULL, follow_keeper_main, &follow) ?:
-          pthread_create(&pruner, NULL, follow_pruner_main, &follow) ?:
-          pthread_create(&merger, NULL, follow_merger_main, &follow) ?:
-          pthread_create(&driller, NULL, follow_driller_main, &follow), "start a thread");
+    pthread_t writer = start_thread(follow_writer_main, &follow);
+    pthread_t watcher = start_thread(follow_watcher_main, &follow);
+    pthread_t keeper = start_thread(follow_keeper_main, &follow);
+    pthread_t pruner = start_thread(follow_pruner_main, &follow);
+    pthread_t merger = start_thread(follow_merger_main, &follow);
+    pthread_t driller = start_thread(follow_driller_main, &follow);
     while (!is_over(&follow))
         io_loop_run_once(ctl->loop, FOLLOW_WAIT_MS);
     bool lacks_base = settings->is_for_one_base &&

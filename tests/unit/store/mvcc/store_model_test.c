@@ -468,7 +468,7 @@ static void ask_hash(struct history *self)
     int64_t revision = below(self, 2) ? any_revision(self) : 0;
     if (revision == 1 && model->compact_revision > 1)
         return;
-    struct mvcc_hash hash;
+    struct mvcc_hash hash = {0};
     MUST_OK(rig_hash(&self->rig, revision, (unsigned)below(self, 50) + 1, &hash));
     bool stored = false;
     for (unsigned i = 0; i < view->hash_count; i++)
