@@ -1,6 +1,7 @@
 #include "io/bulk.h"
 
 #include "base/bug.h"
+#include "base/err_system.h"
 
 #include <sys/param.h>
 
@@ -12,10 +13,10 @@
 static err range_write(const struct io_fs *fs, const struct io_bulk *self, unsigned flags,
                        uint64_t from, uint64_t to)
 {
-    if (to > from && !err_ok(io_range(fs, self->file, flags, from, to - from)) &&
-        !BUG(lost_write_untold))
-        return ERR_IO;
-    return OK;
+    err e = to > from ? io_range(fs, self->file, flags, from, to - from) : OK;
+    if (err_ok(e) || BUG(lost_write_untold))
+        return OK;
+    return err_is_system(e) && !err_lacks_descriptor(e) ? e : ERR_IO;
 }
 
 static err piece_full(const struct io_fs *fs, struct io_bulk *self, uint64_t end)

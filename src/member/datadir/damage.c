@@ -2,6 +2,7 @@
 
 #include "base/chronicle.h"
 #include "base/clock.h"
+#include "base/err_system.h"
 
 #include <pthread.h>
 #include <string.h>
@@ -35,6 +36,8 @@ const char *damage_way_out(const char *file, err e)
     const char *suffix = file ? strrchr(file, '.') : NULL;
     if (err_is(e, ERR_DISK_FULL))
         return "free disk space, and start this member";
+    if (err_may_pass(e))
+        return "check the mount, its permissions, the memory and dmesg, and start this member";
     if (!err_is(e, ERR_CORRUPT))
         return "repair the disk and start this member; if it refuses to start, replace it";
     if (suffix && strcmp(suffix, ".row") == 0)

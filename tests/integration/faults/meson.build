@@ -11,7 +11,7 @@ process_tests += [
     '12']],
   ['faults-calls-interrupted', 'release', [files('calls_test.py'), etcd_exe, disk_fault, etcdctl_exe, etcdutl_exe,
     '--only', 'start openat64 EINTR'], {'build': 'plain'}],
-  ['faults-stacks', 'ordinary', [files('stacks_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault, '--every=40']],
+  ['faults-stacks', 'ordinary', [files('stacks_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault, '--every=20']],
   ['faults-stacks-all', 'release', [files('stacks_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, disk_fault,
     '--errors=ESTALE,ENOMEM,ENFILE'], long_plain_run],
   ['faults-kills', 'essential', [files('kills_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--kills', '12',

@@ -34,7 +34,7 @@ parser.add_argument("--seed", type=int, default=1)
 parser.add_argument("cases", nargs="*")
 ARGS = parser.parse_intermixed_args()
 TOOLS = Tools(ARGS.etcd, ARGS.etcdctl, ARGS.etcdutl)
-FALSE_ALARM = re.compile(r"damaged|is corrupt|bad bytes|input/output|replace (this|the) member|restore a backup|member replace")
+FALSE_ALARM = re.compile(r"damaged|is corrupt|bad bytes|input/output|replace (it|this|the)|restore a backup|member replace")
 KEYS = [(b"k%d" % n, b"value %d" % n) for n in range(5)]
 
 
