@@ -72,7 +72,9 @@ static void simple_delete(const struct ctl *ctl, const Etcdserverpb__DeleteRange
 static char *put_name(char *at, const char *prefix, const char *name)
 {
     *at++ = '"';
-    return stpcpy(stpcpy(stpcpy(at, prefix), name), "\" : ");
+    at = mempcpy(at, prefix, strlen(prefix));
+    at = mempcpy(at, name, strlen(name));
+    return mempcpy(at, "\" : ", strlen("\" : "));
 }
 
 static void fields_bytes(const char *prefix, const char *name, ProtobufCBinaryData value)

@@ -25,9 +25,14 @@ static bool withholds_core;
 static struct rlimit first_limit;
 
 /* printf is not safe in a signal handler. */
+static char *put_text(char *at, const char *text)
+{
+    return mempcpy(at, text, strlen(text));
+}
+
 static char *put_address(char *at, uintptr_t address)
 {
-    at = stpcpy(at, " at address 0x");
+    at = put_text(at, " at address 0x");
     for (int shift = 8 * sizeof(address) - 4; shift >= 0; shift -= 4)
         *at++ = "0123456789abcdef"[address >> shift & 15];
     return at;
@@ -35,14 +40,14 @@ static char *put_address(char *at, uintptr_t address)
 
 static void report(int number, const siginfo_t *info)
 {
-    char line[LINE_BYTES], *at = stpcpy(line, "fatal signal ");
+    char line[LINE_BYTES], *at = put_text(line, "fatal signal ");
     for (size_t i = 0; i < SIGNAL_COUNT; i++)
         if (dumping_signals[i].number == number)
-            at = stpcpy(at, dumping_signals[i].name);
+            at = put_text(at, dumping_signals[i].name);
     if (info->si_code > 0 && number != SIGQUIT) /* a fault, and not sent by a process */
         at = put_address(at, (uintptr_t)info->si_addr);
     if (withholds_core)
-        at = stpcpy(at, "; CORACLE_CORE_FILES=on allows a core file, which holds secrets");
+        at = put_text(at, "; CORACLE_CORE_FILES=on allows a core file, which holds secrets");
     *at++ = '\n';
     (void)!write(STDERR_FILENO, line, (size_t)(at - line));
 }
