@@ -13,6 +13,7 @@
 #include "io/path.h"
 #include "offline/export.h"
 #include "offline/files.h"
+#include "offline/salvage.h"
 #include "offline/set_aside.h"
 #include "offline/snapshot_file.h"
 #include "state/default_bump.h"
@@ -22,6 +23,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define ID_DIGITS    16
@@ -177,6 +179,28 @@ static err check_snapshot(struct restoring *self)
     return snapshot_file_verify(&self->file, self->arena, self->ret_reason);
 }
 
+/* 0: there is no data, or it is damaged. etcd may have run there, also on an exported store. */
+static int64_t replaced_revision(const struct restoring *self)
+{
+    AUTO(snapshot_file_close) struct snapshot_file db = {0};
+    struct arena *arena = self->arena;
+    struct salvage_options options = {.replays_log = true};
+    struct salvage_result ours = {0};
+    int64_t etcds = 0;
+    const char *unused;
+    options.data_dir = set_aside_last_used(&self->aside, &options.wal_dir);
+    if (!options.data_dir)
+        return 0;
+    if (salvage_run(&options, arena, &ours, &unused).code) {
+        options.replays_log = false;
+        (void)salvage_run(&options, arena, &ours, &unused).code;
+    }
+    const char *path = arena_printf(arena, "%s/snap/db", options.data_dir);
+    if (err_ok(snapshot_file_glance(&db, path, arena, &unused)))
+        (void)snapshot_file_revision(&db, &etcds).code;
+    return MAX(ours.revision, etcds);
+}
+
 /* Clients may have seen every revision of the data that is replaced. */
 static err check_default_bump(struct restoring *self)
 {
@@ -185,7 +209,7 @@ static err check_default_bump(struct restoring *self)
     if (!options->has_default_bump || !self->sets_aside ||
         snapshot_file_revision(&self->file, &saved).code)
         return OK;
-    struct restore_replaced replaced = {set_aside_revision(&self->aside)};
+    struct restore_replaced replaced = {replaced_revision(self)};
     if (replaced.revision - DEFAULT_BUMP >= saved)
         replaced.sufficient_bump = default_bump_passing(saved, replaced.revision);
     if (options->ret_replaced)

@@ -19,7 +19,7 @@ struct export_options;
 
 /* What a restore with has_default_bump and sets_aside has found. */
 struct restore_replaced {
-    int64_t revision;         /* as set_aside_revision */
+    int64_t revision;         /* of set_aside_last_used; 0: not known */
     uint64_t sufficient_bump; /* not 0: the default would not pass it, so the restore has failed */
 };
 

@@ -5,14 +5,11 @@
 #include "io/read_only.h"
 #include "offline/files.h"
 #include "offline/in_use.h"
-#include "offline/salvage.h"
-#include "offline/snapshot_file.h"
 #include "storage/origin_mark.h"
 #include "storage/storage.h"
 #include "wal/log.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -376,42 +373,25 @@ void set_aside_histories(const char *data_dir, struct arena *arena, struct histo
         note_history(below(parent, names.names[i].text, arena), arena, history);
 }
 
-/* etcd may have run here, also on an exported store. */
-static int64_t revision_of(const char *folder, const char *wal, struct arena *arena)
-{
-    AUTO(snapshot_file_close) struct snapshot_file db = {0};
-    struct salvage_options options = {folder, wal, .replays_log = true};
-    struct salvage_result ours = {0};
-    int64_t etcds = 0;
-    const char *unused;
-    if (salvage_run(&options, arena, &ours, &unused).code) {
-        options.replays_log = false;
-        (void)salvage_run(&options, arena, &ours, &unused).code;
-    }
-    if (err_ok(snapshot_file_glance(&db, below(folder, "snap/db", arena), arena, &unused)))
-        (void)snapshot_file_revision(&db, &etcds).code;
-    return MAX(ours.revision, etcds);
-}
-
 static bool was_used(const char *folder, const char *wal, struct arena *arena)
 {
     return (may_hold(folder, "store", arena) || may_hold(folder, "snap", arena)) &&
            !is_as_restored(*wal ? wal : below(folder, "wal", arena));
 }
 
-int64_t set_aside_revision(const struct set_aside *self)
+const char *set_aside_last_used(const struct set_aside *self, const char **ret_wal)
 {
     AUTO(io_names_done) struct io_names names = {0};
     struct arena *arena = self->arena;
     const char *parent = below(self->data_dir, SET_ASIDE_FOLDER, arena);
-    if (was_used(member_of(self), self->wal_apart, arena))
-        return revision_of(member_of(self), self->wal_apart, arena);
+    const char *folder = member_of(self), *wal = self->wal_apart;
     (void)list(parent, &names).code;
-    for (size_t i = names.count; i-- > 0;) {
-        const char *folder = below(parent, names.names[i].text, arena);
-        const char *wal = set_aside_log_copy(folder, arena);
-        if (was_used(folder, wal, arena))
-            return revision_of(folder, wal, arena);
+    for (size_t i = names.count; !was_used(folder, wal, arena);) {
+        if (i == 0)
+            return NULL;
+        folder = below(parent, names.names[--i].text, arena);
+        wal = set_aside_log_copy(folder, arena);
     }
-    return 0;
+    *ret_wal = wal;
+    return folder;
 }

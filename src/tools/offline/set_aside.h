@@ -62,7 +62,6 @@ const char *set_aside_log_copy(const char *folder, struct arena *arena);
 const char *set_aside_whereabouts(const char *data_dir, struct arena *arena);
 /* Fills replaced_ids from DATA/member and the newest folders, as far as they can be read. */
 void set_aside_histories(const char *data_dir, struct arena *arena, struct history *history);
-/* The revision up to which a restore replaces data: that of DATA/member, or of the newest folder
- * that has been used since its own restore. Opens that store. 0: there is none, or it is damaged.
- */
-int64_t set_aside_revision(const struct set_aside *self);
+/* The data that a restore replaces: DATA/member, or the newest folder that has been used since its
+ * own restore. NULL: there is none. *ret_wal is "" if the log lies within it. */
+const char *set_aside_last_used(const struct set_aside *self, const char **ret_wal);
