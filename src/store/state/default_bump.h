@@ -1,5 +1,6 @@
-/* The bump that a restore adds to the revision unless it is told otherwise, and how the backups see
- * through it. They take a falling revision as a sign of lost data, and the bump would hide that.
+/* The bump that a restore adds to the revision unless it is told otherwise, and how the archive
+ * sees through it. It takes a falling revision as a sign of lost data, and the bump would hide
+ * that.
  *
  * Thread: any.  Owns: nothing. */
 #pragma once
@@ -8,7 +9,7 @@
 #include <stdint.h>
 
 #define DEFAULT_BUMP INT64_C(1000000000)
-/* Several restores may lie between two backups. A jump to the clock's revision is far larger. */
+/* Several restores may lie between two timelines. A jump to the clock's revision is far larger. */
 #define DEFAULT_BUMPS_MAX 10
 
 /* Revisions that one cluster had without a restore in between. */

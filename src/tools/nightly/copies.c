@@ -361,10 +361,10 @@ static struct inventory inventory_of(const struct copies *self, uint64_t keep, c
 }
 
 /* As in the folder: the last copy from before a fall of the revision stays. */
-static err protect_if_higher(const struct copies *self, struct copy *copy,
-                             const struct nightly_snapshot *saved)
+static err protect_if_higher(const struct copies *self, const struct nightly *nightly,
+                             struct copy *copy, const struct nightly_snapshot *saved)
 {
-    if (!copy || copy->is_kept || !nightly_has_fallen(copy->revision, saved))
+    if (!copy || copy->is_kept || !nightly_has_fallen(nightly, copy->revision, saved, saved->path))
         return OK;
     const char *mark = arena_printf(self->arena, "%s" KEEP_SUFFIX, object_name(self, copy->name));
     err result = objects_put(self->objects, mark, BYTES_NONE);
@@ -430,11 +430,11 @@ static struct copy *newest_before(const struct copies *self, const char *new_nam
     return newest;
 }
 
-static err protect(const struct copies *self, const char *new_name,
+static err protect(const struct copies *self, const struct nightly *nightly, const char *new_name,
                    const struct nightly_snapshot *saved)
 {
-    TRY(protect_if_higher(self, newest_before(self, new_name), saved));
-    return protect_if_higher(self, self->last, saved);
+    TRY(protect_if_higher(self, nightly, newest_before(self, new_name), saved));
+    return protect_if_higher(self, nightly, self->last, saved);
 }
 
 /* A full disk may refuse even a mark, so this comes after making space, which spares young copies.
@@ -552,7 +552,7 @@ bool nightly_copy(const struct nightly *self, struct nightly_snapshot *saved)
     if (!check_encryption(&copies))
         return false;
     /* The marks come first: once the new copy exists, no later run would see the restore. */
-    if (!err_ok(protect(&copies, name, saved)))
+    if (!err_ok(protect(&copies, self, name, saved)))
         return job_say(false, "%s", objects_failure(objects));
     const struct space space = objects_place_is_url(self->copy_to)
                                    ? (struct space){0}

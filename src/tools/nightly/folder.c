@@ -29,6 +29,7 @@
 #define UNFINISHED_AGE_S DAY_S
 #define ELECTION_WAIT_MS 5000
 #define ELECTION_POLL_US 250000
+#define JUMP_MIN         (DEFAULT_BUMP / 10) /* smaller bumps are the operator's own */
 #define DAY              "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]"
 
 struct file {
@@ -392,12 +393,40 @@ static void remove_unfinished(const struct nightly *self)
             remove_file(found.items[i].path, "it is unfinished");
 }
 
-/* A restore may have gone back by nearly a whole bump. Smaller bumps are the operator's own. */
-bool nightly_has_fallen(int64_t earlier_revision, const struct nightly_snapshot *saved)
+struct search {
+    int64_t revision;
+    bool is_found;
+};
+
+static void note_if_reached(void *search, const struct snapshot_change *change)
 {
-    return revision_has_fallen(
-        (struct revision_span){earlier_revision - DEFAULT_BUMP / 10 * 9, earlier_revision},
-        (struct revision_span){saved->log_revision, saved->revision});
+    struct search *self = search;
+    self->is_found |=
+        change->revision >= self->revision && change->revision - self->revision < JUMP_MIN;
+}
+
+/* Whether the snapshot shows that its history has reached the revision before any further jump. */
+static bool has_reached(const struct nightly *self, const char *path, int64_t revision)
+{
+    AUTO(snapshot_file_close) struct snapshot_file file = {0};
+    struct search search = {revision};
+    const char *unused;
+    return path && err_ok(snapshot_file_open(&file, path, &self->ctl->arena, &unused)) &&
+           err_ok(snapshot_file_changes(&file, note_if_reached, &search, &unused)) &&
+           search.is_found;
+}
+
+/* A recovery's jump hides a fall, so it counts as one unless something shows the contrary. */
+bool nightly_has_fallen(const struct nightly *self, int64_t earlier_revision,
+                        const struct nightly_snapshot *saved, const char *path)
+{
+    if (saved->revision < earlier_revision)
+        return true;
+    if (saved->log_revision - JUMP_MIN < earlier_revision)
+        return false;
+    bool follows_by_default_bump = saved->log_revision - DEFAULT_BUMP <= earlier_revision &&
+                                   saved->revision - DEFAULT_BUMP >= earlier_revision;
+    return !follows_by_default_bump && !has_reached(self, path, earlier_revision);
 }
 
 /* A cluster that has lost its data still gives valid snapshots. If the revision went back, the last
@@ -409,7 +438,7 @@ static bool protect_if_higher(const struct nightly *self, const struct file *ear
     struct arena *arena = &self->ctl->arena;
     int64_t before = 0;
     if (!earlier || read_revision(self, earlier->path, false, &before) ||
-        !nightly_has_fallen(before, saved))
+        !nightly_has_fallen(self, before, saved, self->unfinished))
         return true;
     const char *stem =
         arena_printf(arena, "%.*s.revision-%" PRId64, (int)(strlen(earlier->path) - strlen(".db")),

@@ -9,7 +9,7 @@
 /* A file or an object that is dated further ahead comes from a wrong clock. */
 #define NIGHTLY_FUTURE_S 3600
 
-#define NIGHTLY_BUT_FOR_BUMP ", apart from a restore's bump"
+#define NIGHTLY_BUT_FOR_BUMP ", or so it seems beneath a recovery's bump"
 
 /* What the steps find out. It lies in memory that they share with their parent. */
 struct nightly_findings {
@@ -39,8 +39,10 @@ struct nightly_snapshot {
     struct continuity continuity; /* from the snapshot before it */
 };
 
-/* Whether the last backup, of that revision, may hold writes that the cluster has lost since. */
-bool nightly_has_fallen(int64_t earlier_revision, const struct nightly_snapshot *saved);
+/* Whether the last backup, of that revision, may hold writes that the cluster has lost since.
+ * `path` is the new snapshot's file, or NULL. In doubt, the answer is yes. */
+bool nightly_has_fallen(const struct nightly *self, int64_t earlier_revision,
+                        const struct nightly_snapshot *saved, const char *path);
 
 /* Each of these has said why it returns false. */
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from common import Hosts
 from harness import foreign, s3
-from harness.client import post
+from harness.client import Client, post, wait_same
 from harness.clock import DAY_S
 from harness.cluster import debian_etcdctl
 from harness.programs import preloading, run
@@ -181,8 +181,8 @@ def a_damaged_snapshot_proves_nothing():
 
 
 def a_lower_revision_keeps_for_good():
-    """Also beneath the default bump, and beneath those of two restores."""
-    for bump in 0, None, 3 * 10**9:
+    """Also beneath the default bump, beneath those of several restores, and beneath the playbooks' clock."""
+    for bump in 0, None, 3 * 10**9, 3 * 10**9 + 5 * 10**7, int(time.time()) * 10000:
         with open_site() as site:
             oldest = site.night()
             site.hosts.write(5)
@@ -193,10 +193,32 @@ def a_lower_revision_keeps_for_good():
 
 
 def a_restore_that_loses_nothing_keeps_nothing():
-    with open_site() as site:
-        site.restore(site.night())
-        site.night()
-        site.holds_only(*[site.night() for _ in range(KEEP)])
+    for bump in None, int(time.time()) * 10000:
+        with open_site() as site:
+            site.restore(site.night(), bump)
+            site.night()
+            site.holds_only(*[site.night() for _ in range(KEEP)])
+
+
+def a_forced_start_keeps_what_it_has_lost():
+    for has_lagged in True, False:
+        with Hosts(ETCD, 3) as hosts:
+            site, survivor = Site(hosts), hosts.members[-1]
+            hosts.write(1)
+            if has_lagged:
+                survivor.stop()
+                for _ in range(5):
+                    with Client(site.member) as client:
+                        client.put(b"lost", wait=True)
+            good = site.night(writes=0)
+            if not has_lagged:
+                wait_same(hosts.members)
+            hosts.stop_all()
+            survivor.flags = ["--force-new-cluster"]
+            survivor.start().wait_healthy()
+            site.settings["ETCDCTL_ENDPOINTS"] = survivor.client
+            site.night(writes=0)
+            site.holds_only(*[good] * has_lagged, *[site.night(writes=0) for _ in range(KEEP)])
 
 
 def a_member_without_a_leader_displaces_nothing():
@@ -220,7 +242,8 @@ def main():
     run_cases([two_wrong_restores_in_a_day, only_the_history_id_tells, etcd_without_a_bump,
                backups_of_0_6_0, the_closing_backup_is_not_copied, local_midnight_lies_between,
                a_damaged_snapshot_proves_nothing, a_lower_revision_keeps_for_good, the_host_keeps_no_snapshot,
-               a_restore_that_loses_nothing_keeps_nothing, a_member_without_a_leader_displaces_nothing],
+               a_restore_that_loses_nothing_keeps_nothing, a_forced_start_keeps_what_it_has_lost,
+               a_member_without_a_leader_displaces_nothing],
               only=sys.argv[4:])
 
 
