@@ -190,6 +190,14 @@ static void note_refusal(struct peers *self, const struct http_exchange *exchang
         self->handler.caller_refused(self->ctx);
 }
 
+/* A new host with a wrong token has never had a leader, so no client can have written there. */
+static bool may_have_served(const struct http_exchange *exchange)
+{
+    struct history theirs;
+    return history_parse(http_exchange_header(exchange, HISTORY_HEADER), &theirs).code ||
+           theirs.id || theirs.has_leader;
+}
+
 const char *peer_request_incompatible(struct peers *self, const struct http_exchange *exchange)
 {
     struct cluster_version server;
@@ -222,7 +230,7 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
         return refusal;
     }
     note_refusal(self, exchange);
-    if (theirs)
+    if (theirs && may_have_served(exchange))
         fitness_note_other_cluster(self, theirs, urls);
     if (!peer || !peer->cluster_said)
         peers_notice(self, &(struct peer_notice){.kind = PEER_NOTICE_CLUSTER_MISMATCH,

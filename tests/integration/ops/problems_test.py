@@ -292,6 +292,20 @@ def other_cluster(page):
         wait_for(lambda: not problems_at(first), "the problem ends with the calls")
 
 
+def a_wrong_token_is_no_other_cluster(page):
+    with Stopped(ETCD, 3) as cluster:
+        *good, mistyped = cluster.members
+        mistyped.flags = ["--initial-cluster-token=mistyped"]
+        for member in cluster.members:
+            member.start()
+        good[0].wait_healthy()
+        good[0].wait_for_log("request cluster ID mismatch")
+        good[1].stop()
+        wait_for(lambda: any((p["kind"], p.get("name")) == ("unreachable", good[1].name) for p in problems_at(good[0])),
+                 "the member has judged its peers again")
+        assert "other-cluster" not in str(problems_at(good[0]))
+
+
 def reverted_founder(page):
     with Stopped(ETCD, 1, ["--strict-reconfig-check=false"]) as cluster:
         first, _ = revert_founder(cluster, ETCD)
@@ -350,7 +364,8 @@ def overload(page):
 def main():
     with {"data": contextlib.nullcontext, "browser": open_page}[sys.argv[2]]() as page:
         run_cases([absence, disks, data, split_brain, rollback, settings_and_certificates, space, memory, users, overload,
-                   other_cluster, reverted_founder, slow_disk, a_pause_is_no_wrong_clock], page, only=sys.argv[3:], at_once=4)
+                   other_cluster, a_wrong_token_is_no_other_cluster, reverted_founder, slow_disk,
+                   a_pause_is_no_wrong_clock], page, only=sys.argv[3:], at_once=4)
     assert sys.argv[3:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
 
 
