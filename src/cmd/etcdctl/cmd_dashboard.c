@@ -95,8 +95,9 @@ static void on_request(void *ctx, struct http_exchange *exchange, struct bytes b
     }
     struct dashboard_member *member = take_member(self, &target);
     if (!member)
-        dashboard_refuse(exchange, 404,
-                         "The address must end with HOST:PORT/ of one of etcdctl's --endpoints");
+        dashboard_offer_members(exchange, 404,
+                                "This address is not one of the dashboard's endpoints",
+                                self->members, NULL);
     /* The page itself holds no data, and a terminal in a browser may link to it. */
     else if (!is_the_pages_own(http_exchange_method(exchange), target) ||
              (target.len && is_from_another_site(exchange)))

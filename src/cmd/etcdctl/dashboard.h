@@ -26,6 +26,7 @@ struct dashboard_member {
     struct bytes credentials;           /* the body of a login; empty: etcdctl does not log in */
     char *token;                        /* malloc's; NULL: none */
     uint64_t login_not_before_ms;
+    bool is_login_refused;               /* the member has rejected the user or password */
     const struct dashboard_member *next; /* all endpoints form a ring */
 };
 
@@ -35,6 +36,11 @@ bool dashboard_member_log_in(struct dashboard_member *self, struct arena *arena)
 /* Answers the exchange with the member's /status/TARGET. */
 void dashboard_relay_start(struct client_pages *pages, struct dashboard_member *member,
                            struct http_exchange *exchange, struct bytes target, struct bytes body);
+/* Answers with a page of its own that says what has failed, and links to the endpoints. `failed` is
+ * left out of those; NULL: none is. */
+void dashboard_offer_members(struct http_exchange *exchange, unsigned status, const char *failure,
+                             const struct dashboard_member *any,
+                             const struct dashboard_member *failed);
 /* For the last event of every exchange. */
 void dashboard_relay_closed(struct http_exchange *exchange);
 /* Answers with an error in the form that the page shows. */

@@ -24,6 +24,7 @@
 #define LOGIN_PAUSE_MS 15000
 /* A browser that falls this far behind a watch is disconnected. */
 #define UNSENT_BYTES_MAX ((size_t)32 << 20)
+#define NO_VALID_TOKEN   "refused"
 #define TYPE_JSON        "application/json"
 
 struct relay {
@@ -65,34 +66,45 @@ void dashboard_refuse(struct http_exchange *exchange, unsigned status, const cha
     http_response_end(exchange);
 }
 
-static const char *html_escaped(struct arena *arena, const char *text)
+static void put_escaped(struct buf *out, const char *before, const char *text)
 {
-    AUTO(buf_done) struct buf out = {0};
+    CHECK(err_ok(buf_append(out, bytes_str(before))));
     for (; *text; text++)
-        CHECK(err_ok(buf_printf(&out, strchr("<>&\"'", *text) ? "&#%d;" : "%c", *text)));
-    return arena_copy_str(arena, buf_bytes(&out));
+        CHECK(err_ok(buf_printf(out, strchr("<>&\"'", *text) ? "&#%d;" : "%c", *text)));
 }
 
-static void offer_other_members(struct relay *self, const char *failure)
+void dashboard_offer_members(struct http_exchange *exchange, unsigned status, const char *failure,
+                             const struct dashboard_member *any,
+                             const struct dashboard_member *failed)
 {
-    const struct dashboard_member *own = self->member;
-    struct arena *arena = &self->arena;
     AUTO(buf_done) struct buf page = {0};
-    CHECK(err_ok(buf_printf(
+    put_escaped(&page,
+                "<!doctype html><html lang=\"en\"><title>No answer · Coracle</title>\n"
+                "<meta name=\"color-scheme\" content=\"light dark\">\n"
+                "<meta name=\"viewport\" content=\"width=device-width\">\n"
+                "<h1>No answer</h1><p>",
+                failure);
+    put_escaped(&page, failed ? ". <a href=\"\">Try again</a>." : ".", "");
+    put_escaped(
         &page,
-        "<!doctype html><html lang=\"en\"><title>No answer · Coracle</title>\n"
-        "<meta name=\"color-scheme\" content=\"light dark\">\n"
-        "<h1>No answer</h1><p>%s.<p><a href=\"\">Try again</a>, or %s\n",
-        html_escaped(arena, failure),
-        own->next == own ? "start the dashboard with other members in <code>--endpoints</code>."
-                         : "open another member:")));
-    for (const struct dashboard_member *other = own->next; other != own; other = other->next) {
-        const char *name = html_escaped(arena, other->authority);
-        CHECK(err_ok(buf_printf(&page, "<p><a href=\"../%s/\">%s</a>\n", name, name)));
-    }
-    begin_answer(self->exchange, 502, BYTES_LIT("text/html; charset=utf-8"), BYTES_NONE);
-    http_response_body(self->exchange, buf_bytes(&page));
-    http_response_end(self->exchange);
+        "\n<p>The dashboard shows the members that etcdctl's <code>--endpoints</code> names.", "");
+    /* The address is /SECRET/, perhaps with HOST:PORT or HOST:PORT/. */
+    struct bytes rest = bytes_skip(http_target_path(http_exchange_target(exchange)), 1);
+    (void)http_list_take(&rest, '/');
+    bool has_folder = rest.len && memchr(rest.data, '/', rest.len);
+    const struct dashboard_member *other = any;
+    do {
+        if (other != failed) {
+            put_escaped(&page, has_folder ? "\n<p><a href=\"../" : "\n<p><a href=\"./",
+                        other->authority);
+            put_escaped(&page, "/\">", other->authority);
+            put_escaped(&page, "</a>", "");
+        }
+        other = other->next;
+    } while (other != any);
+    begin_answer(exchange, status, BYTES_LIT("text/html; charset=utf-8"), BYTES_NONE);
+    http_response_body(exchange, buf_bytes(&page));
+    http_response_end(exchange);
 }
 
 /* ---- etcdctl's login -------------------------------------------------------------------- */
@@ -108,11 +120,13 @@ static struct client_page_request login_request(const struct dashboard_member *m
 }
 
 /* After a failure, requests go without a token for a while, so that they do not all wait for a
- * login that needs a quorum. A certificate then still opens the overview. */
+ * login that needs a quorum. A certificate then still opens the overview, unless the password was
+ * wrong. */
 static void take_login(struct dashboard_member *member, const struct client_page *page,
                        struct arena *arena)
 {
     ProtobufCMessage *response;
+    member->is_login_refused = strstr(arena_copy_str(arena, page->body), err_text(ERR_AUTH_FAILED));
     if (page->status != 200 ||
         !err_ok(wire_json_parse(&etcdserverpb__authenticate_response__descriptor, page->body, arena,
                                 NULL, &response, NULL))) {
@@ -130,7 +144,7 @@ bool dashboard_member_log_in(struct dashboard_member *self, struct arena *arena)
     struct client_page page;
     err e = client_page_fetch(&request, arena, &page);
     take_login(self, &page, arena);
-    return e.code || !strstr(arena_copy_str(arena, page.body), err_text(ERR_AUTH_FAILED));
+    return e.code || !self->is_login_refused;
 }
 
 /* ---- the relay -------------------------------------------------------------------------- */
@@ -197,7 +211,7 @@ static void on_fetched(void *ctx, err result, const struct client_page *page)
         const char *failure = arena_printf(&self->arena, "No answer from %s: %s",
                                            self->member->authority, page->failure);
         if (self->is_document)
-            offer_other_members(self, failure);
+            dashboard_offer_members(exchange, 502, failure, self->member, self->member);
         else
             dashboard_refuse(exchange, 502, failure);
     } else if (blames_token(self, page->status)) {
@@ -225,9 +239,13 @@ static void proceed(struct relay *self)
         self->call = client_page_start(self->pages, &self->login, &self->arena, &logging_in, self);
         return;
     }
-    if (self->sends_own_token)
-        self->request.authorization =
-            member->token ? arena_copy_str(&self->arena, bytes_str(member->token)) : NULL;
+    if (self->sends_own_token && member->token) {
+        self->request.authorization = arena_copy_str(&self->arena, bytes_str(member->token));
+    } else if (self->sends_own_token) {
+        /* Without a token, the member would serve the certificate's user in place of ours. */
+        self->request.authorization = member->is_login_refused ? NO_VALID_TOKEN : NULL;
+        self->may_log_in = false;
+    }
     self->call = client_page_start(self->pages, &self->request, &self->arena, &fetching, self);
 }
 

@@ -90,6 +90,15 @@ def it_logs_in_again(dashboard, member):
     dashboard.ask(READ)
 
 
+def a_refused_login_is_not_replaced_by_the_certificate(dashboard, member):
+    with Dashboard([member], "--user=ann:" + PASSWORD) as anns:
+        assert json.loads(anns.ask("data"))["user"] == "ann"
+        as_root(member, "user", "passwd", "ann", "--interactive=false", input="another")
+        for _ in range(2):
+            anns.ask("data", status=401)
+        anns.ask("web/app.js")
+
+
 def a_watch_ends_with_its_browser(dashboard, member):
     with dashboard.open(WATCH) as answer:
         assert b"created" in answer.readline()
@@ -145,6 +154,7 @@ def main():
         enable_auth(member, PASSWORD)
         with Dashboard(cluster.members, LOGIN) as dashboard:
             for case in (strangers_get_nothing, only_reads_pass, the_pages_own_login_wins, it_logs_in_again,
+                         a_refused_login_is_not_replaced_by_the_certificate,
                          a_watch_ends_with_its_browser, mistakes_end_the_start, it_stops_during_a_watch):
                 case(dashboard, member)
         it_opens_without_a_quorum(cluster)
