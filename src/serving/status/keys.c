@@ -11,13 +11,14 @@
 
 #include <inttypes.h>
 
-#define ROWS_MAX  100
-#define SPANS_MAX 8
-/* A page of very long keys ends early, because the index gives only whole keys. */
-#define COPIED_BYTES_MAX ((size_t)1 << 20)
+#define ROWS_MAX       100
+#define SPANS_MAX      8
+#define PAGE_BYTES_MAX ((size_t)150 << 10)
+/* Where keys are cut below a prefix that was itself cut. A request's target has room for two. */
+#define LONG_KEY_BYTES_MAX ((size_t)6000)
 
 /* The keys that begin with the prefix. The span's end lies in `room`. */
-static struct mvcc_span span_of_prefix(struct bytes prefix, uint8_t room[STATUS_KEY_BYTES_MAX])
+static struct mvcc_span span_of_prefix(struct bytes prefix, uint8_t room[LONG_KEY_BYTES_MAX])
 {
     struct bytes end = prefix_end(prefix, room);
     return (struct mvcc_span){
@@ -136,13 +137,14 @@ static err put_folder(struct status_reply *reply, const struct mvcc_span *folder
 /* Writes the row that the cursor's key belongs to, and moves the start of `rest` behind that row,
  * into `room`. */
 static err put_row(struct status_reply *reply, size_t prefix_len, const struct mvcc_cursor *at,
-                   struct mvcc_span *rest, uint8_t room[STATUS_KEY_BYTES_MAX])
+                   struct mvcc_span *rest, uint8_t room[LONG_KEY_BYTES_MAX])
 {
     struct bytes key = mvcc_cursor_copy_key(at, &reply->cursor);
-    size_t len = key.len < STATUS_KEY_BYTES_MAX ? key.len : STATUS_KEY_BYTES_MAX;
+    size_t cut = prefix_len < STATUS_KEY_BYTES_MAX ? STATUS_KEY_BYTES_MAX : LONG_KEY_BYTES_MAX;
+    size_t len = key.len < cut ? key.len : cut;
     const uint8_t *slash = memchr(key.data + prefix_len, '/', len - prefix_len);
     TRY(status_put_comma(&reply->out));
-    if (!slash && key.len < STATUS_KEY_BYTES_MAX) {
+    if (!slash && key.len < cut) {
         memcpy(room, key.data, len);
         room[len] = 0;
         rest->key = bytes_of(room, len + 1);
@@ -160,13 +162,15 @@ static err put_row(struct status_reply *reply, size_t prefix_len, const struct m
 
 static err put_rows(struct status_reply *reply, size_t prefix_len, struct mvcc_span rest)
 {
-    uint8_t room[STATUS_KEY_BYTES_MAX];
+    uint8_t room[LONG_KEY_BYTES_MAX];
     struct mvcc_cursor at;
     bool found;
     size_t copied_bytes = 0;
     TRY(buf_printf(&reply->out, ",\"rows\":["));
     TRY(seek_readable(reply, rest, &at, &found));
-    for (unsigned i = 0; found && i < ROWS_MAX && copied_bytes < COPIED_BYTES_MAX; i++) {
+    for (unsigned i = 0; found && i < ROWS_MAX && copied_bytes < STATUS_COPIED_BYTES_MAX &&
+                         reply->out.len < PAGE_BYTES_MAX;
+         i++) {
         copied_bytes += mvcc_cursor_key_bytes(&at);
         TRY(put_row(reply, prefix_len, &at, &rest, room));
         TRY(seek_readable(reply, rest, &at, &found));
@@ -180,9 +184,9 @@ err status_keys_put(struct status_reply *reply)
     struct bytes prefix, from;
     TRY(status_query_bytes(reply->request, "prefix", &prefix));
     TRY(status_query_bytes(reply->request, "from", &from));
-    if (prefix.len > STATUS_KEY_BYTES_MAX)
+    if (prefix.len > LONG_KEY_BYTES_MAX)
         return ERR_SYNTAX;
-    uint8_t room[STATUS_KEY_BYTES_MAX];
+    uint8_t room[LONG_KEY_BYTES_MAX];
     struct mvcc_span span = span_of_prefix(prefix, room);
     uint64_t count;
     TRY(count_readable(reply, span, &count));

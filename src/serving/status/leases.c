@@ -1,4 +1,4 @@
-/* Leases by ID, with their first keys. The time left is the leader's to know, so the page asks for
+/* Leases by ID, with their keys. The time left is the leader's to know, so the page asks for
  * it by LeaseTimeToLive. */
 #include "status/parts.h"
 
@@ -9,7 +9,8 @@
 #include <inttypes.h>
 
 #define ROWS_MAX     25
-#define KEYS_MAX     3
+#define FIRST_KEYS   3
+#define PAGE_KEYS    100
 #define SLICE_LEASES 1000
 
 struct lease_page {
@@ -17,22 +18,46 @@ struct lease_page {
     unsigned row_count;
 };
 
-static err put_lease(struct status_reply *reply, int64_t id, unsigned *budget)
+/* Writes the members "id", "count" and "keys", with up to `max` keys after the first `skip`. */
+static err put_lease(struct status_reply *reply, int64_t id, uint64_t skip, unsigned max,
+                     unsigned *budget)
 {
     const struct tree_node *root = reply->view->lease_keys;
     struct buf *out = &reply->out;
-    struct lease_keys at;
-    TRY(status_put_comma(out));
-    TRY(buf_printf(out, "{\"id\":\"%" PRId64 "\",\"count\":%" PRIu64 ",\"keys\":[", id,
-                   lease_keys_count(root, id)));
-    lease_keys_seek(&at, root, id, BYTES_NONE);
-    for (unsigned i = 0; i < KEYS_MAX && lease_keys_valid(&at); i++, lease_keys_next(&at)) {
-        budget_spend(budget, lease_keys_bytes(&at) / STATUS_KEY_BYTES_MAX);
-        TRY(buf_reserve(&reply->cursor, LEASE_KEY_BYTES + lease_keys_bytes(&at)));
-        TRY(status_put_key(out, i ? ",{" : "{", lease_keys_key(&at, reply->cursor.data)));
+    uint64_t count = lease_keys_count(root, id);
+    TRY(buf_printf(out, "\"id\":\"%" PRId64 "\",\"count\":%" PRIu64 ",\"keys\":[", id, count));
+    uint8_t start[LEASE_KEY_BYTES];
+    bytes_put_be64(start, (uint64_t)id);
+    uint64_t first = mvcc_root_rank(root, bytes_of(start, sizeof(start)));
+    size_t copied_bytes = 0;
+    for (uint64_t i = skip; i < count && i - skip < max && copied_bytes < STATUS_COPIED_BYTES_MAX;
+         i++) {
+        struct mvcc_cursor at;
+        mvcc_cursor_seek_rank(&at, root, first + i);
+        struct bytes key = bytes_skip(mvcc_cursor_copy_key(&at, &reply->cursor), LEASE_KEY_BYTES);
+        copied_bytes += key.len;
+        budget_spend(budget, key.len / STATUS_KEY_BYTES_MAX);
+        TRY(status_put_key(out, i > skip ? ",{" : "{", key));
         TRY(buf_printf(out, "}"));
     }
-    return buf_printf(out, "]}");
+    return buf_printf(out, "]");
+}
+
+err status_lease_put(struct status_reply *reply)
+{
+    uint64_t id, skip;
+    TRY(status_query_number(reply->request, "id", &id));
+    TRY(status_query_number(reply->request, "from", &skip));
+    TRY(auth_decide_read_lease(&reply->view->auth, reply->caller, (int64_t)id));
+    struct mvcc_bucket_cursor at;
+    uint8_t key[LEASE_KEY_BYTES];
+    unsigned budget = SLICE_LEASES;
+    bytes_put_be64(key, id);
+    mvcc_bucket_cursor_seek(&at, reply->view->mvcc, MVCC_BUCKET_LEASE, bytes_of(key, sizeof(key)));
+    bool exists = mvcc_bucket_cursor_is_at(&at, bytes_of(key, sizeof(key)));
+    TRY(buf_printf(&reply->out, "{\"exists\":%s,", status_truth(exists)));
+    TRY(put_lease(reply, (int64_t)id, skip, PAGE_KEYS, &budget));
+    return buf_printf(&reply->out, "}");
 }
 
 err status_leases_put(struct status_reply *reply)
@@ -63,7 +88,10 @@ err status_leases_put(struct status_reply *reply)
         TRY(e);
         if (self->row_count++ == ROWS_MAX)
             return buf_printf(&reply->out, "],\"next\":\"%" PRIu64 "\"}", self->from);
-        TRY(put_lease(reply, (int64_t)self->from, &budget));
+        TRY(status_put_comma(&reply->out));
+        TRY(buf_printf(&reply->out, "{"));
+        TRY(put_lease(reply, (int64_t)self->from, 0, FIRST_KEYS, &budget));
+        TRY(buf_printf(&reply->out, "}"));
     }
     return buf_printf(&reply->out, "]}");
 }

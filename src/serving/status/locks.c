@@ -7,14 +7,17 @@
 #include "status/parts.h"
 
 #include "base/budget.h"
+#include "base/prefix.h"
 #include "lease/lease.h"
 #include "status/query.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define LOCKS_MAX    100
-#define QUEUE_SHOWN  5
+#define FIRST_PLACES 5
+#define PAGE_PLACES  100
 #define QUEUE_MAX    10000 /* keys below one name that are looked at */
 #define SLICE_KEYS   2000
 #define SUFFIX_BYTES sizeof("/-8000000000000000")
@@ -65,49 +68,79 @@ static bool is_first_contender(const struct tree_node *root, struct bytes key, s
     return false;
 }
 
-/* Fills `queue` with the oldest of these live keys, oldest first. Returns how many it holds. */
-static unsigned find_oldest(const struct tree_node *root, uint64_t rank, uint64_t count,
-                            struct place queue[QUEUE_SHOWN + 1])
+static int compare_places(const void *left, const void *right)
+{
+    const struct place *a = left, *b = right;
+    if (a->create != b->create)
+        return a->create < b->create ? -1 : 1;
+    return a->rank < b->rank ? -1 : 1;
+}
+
+/* Fills `queue` with `count` live keys from this rank on, oldest first. */
+static void sort_queue(const struct tree_node *root, uint64_t rank, uint64_t count,
+                       struct place *queue)
 {
     struct mvcc_cursor at;
-    unsigned len = 0;
     mvcc_cursor_seek_rank(&at, root, rank);
     for (uint64_t i = 0; i < count; i++, mvcc_cursor_next(&at)) {
         struct mvcc_head head;
         mvcc_cursor_skip_dead(&at, false);
         mvcc_cursor_head(&at, &head);
-        unsigned slot = len;
-        for (; slot > 0 && queue[slot - 1].create > head.create; slot--)
-            queue[slot] = queue[slot - 1];
-        queue[slot] = (struct place){head.create, head.lease, rank + i};
-        len += len < QUEUE_SHOWN;
+        queue[i] = (struct place){head.create, head.lease, rank + i};
     }
-    return len;
+    qsort(queue, count, sizeof(*queue), compare_places);
 }
 
-static err put_lock(struct status_reply *reply, const struct mvcc_span *span, unsigned *budget)
+/* Writes up to `max` places after the first `skip`. */
+static err put_lock(struct status_reply *reply, const struct mvcc_span *span, uint64_t skip,
+                    unsigned max, unsigned *budget)
 {
     const struct tree_node *root = reply->view->mvcc->root;
     struct buf *out = &reply->out;
     uint64_t count = mvcc_root_count(root, span);
     uint64_t sorted = count <= QUEUE_MAX ? count : 0;
-    struct place queue[QUEUE_SHOWN + 1];
-    unsigned len = find_oldest(root, mvcc_root_rank(root, span->key), sorted, queue);
+    AUTO(buf_done) struct buf room = {0};
+    TRY(buf_reserve(&room, (sorted + 1) * sizeof(struct place)));
+    struct place *queue = (void *)room.data;
+    sort_queue(root, mvcc_root_rank(root, span->key), sorted, queue);
     budget_spend(budget, sorted);
 
-    TRY(status_put_comma(out));
     TRY(status_put_bytes(out, "{\"name\":", bytes_of(span->key.data, span->key.len - 1)));
     TRY(buf_printf(out, ",\"count\":%" PRIu64 ",\"queue\":[", count));
     AUTO(buf_done) struct buf key = {0};
-    for (unsigned i = 0; i < len; i++) {
+    size_t copied_bytes = 0;
+    for (uint64_t i = skip; i < sorted && i - skip < max && copied_bytes < STATUS_COPIED_BYTES_MAX;
+         i++) {
         struct mvcc_cursor at;
         mvcc_cursor_seek_rank(&at, root, queue[i].rank);
-        TRY(status_put_key(out, i ? ",{" : "{", mvcc_cursor_copy_key(&at, &key)));
+        TRY(status_put_key(out, i > skip ? ",{" : "{", mvcc_cursor_copy_key(&at, &key)));
+        copied_bytes += key.len;
         budget_spend(budget, key.len / STATUS_KEY_BYTES_MAX);
         TRY(buf_printf(out, ",\"lease\":\"%" PRId64 "\",\"revision\":\"%" PRId64 "\"}",
                        queue[i].lease, queue[i].create));
     }
     return buf_printf(out, "]}");
+}
+
+/* The keys below NAME/. The span's end lies in `room`. */
+static struct mvcc_span span_of_folder(struct bytes folder, uint8_t room[STATUS_KEY_BYTES_MAX])
+{
+    return mvcc_span_of(folder, prefix_end(folder, room));
+}
+
+err status_lock_put(struct status_reply *reply)
+{
+    struct bytes folder;
+    uint64_t skip;
+    TRY(status_query_bytes(reply->request, "folder", &folder));
+    TRY(status_query_number(reply->request, "from", &skip));
+    if (folder.len == 0 || folder.len > STATUS_KEY_BYTES_MAX || folder.data[folder.len - 1] != '/')
+        return ERR_SYNTAX;
+    uint8_t room[STATUS_KEY_BYTES_MAX];
+    unsigned budget = SLICE_KEYS;
+    struct mvcc_span span = span_of_folder(folder, room);
+    TRY(auth_decide_read(&reply->view->auth, reply->caller, &span));
+    return put_lock(reply, &span, skip, PAGE_PLACES, &budget);
 }
 
 /* Reports the lock, if this key is its first contender and the caller may read all of its keys. */
@@ -117,16 +150,16 @@ static err visit(struct status_reply *reply, struct bytes key, int64_t lease, un
     size_t len = key.len < STATUS_KEY_BYTES_MAX ? contender_folder_len(key, lease) : 0;
     if (len == 0 || !bytes_has_prefix(bytes_of(key.data, len), self->prefix))
         return OK;
-    uint8_t end[STATUS_KEY_BYTES_MAX];
-    memcpy(end, key.data, len);
-    end[len - 1]++;
-    struct mvcc_span span = mvcc_span_of(bytes_of(key.data, len), bytes_of(end, len));
+    uint8_t room[STATUS_KEY_BYTES_MAX];
+    struct mvcc_span span = span_of_folder(bytes_of(key.data, len), room);
     err e = auth_decide_read(&reply->view->auth, reply->caller, &span);
     if (e.code)
         return err_is(e, ERR_PERMISSION_DENIED) ? OK : e;
-    if (!is_first_contender(reply->view->mvcc->root, key, len, budget))
+    if (!is_first_contender(reply->view->mvcc->root, key, len, budget) ||
+        self->count++ == LOCKS_MAX)
         return OK;
-    return self->count++ < LOCKS_MAX ? put_lock(reply, &span, budget) : OK;
+    TRY(status_put_comma(&reply->out));
+    return put_lock(reply, &span, 0, FIRST_PLACES, budget);
 }
 
 err status_locks_put(struct status_reply *reply)
@@ -135,6 +168,9 @@ err status_locks_put(struct status_reply *reply)
     if (!self) {
         reply->state = self = ARENA_NEW(&reply->request->arena, struct lock_list);
         TRY(status_query_bytes(reply->request, "prefix", &self->prefix));
+        struct bytes from;
+        TRY(status_query_bytes(reply->request, "from", &from));
+        TRY(buf_append(&reply->cursor, from));
         TRY(buf_printf(&reply->out, "{\"locks\":["));
     }
     struct mvcc_cursor at;
@@ -150,5 +186,8 @@ err status_locks_put(struct status_reply *reply)
         int64_t lease = (int64_t)bytes_get_be64(both.data);
         TRY(visit(reply, bytes_skip(both, LEASE_KEY_BYTES), lease, &budget));
     }
-    return buf_printf(&reply->out, "],\"has_more\":%s}", status_truth(self->count > LOCKS_MAX));
+    TRY(buf_printf(&reply->out, "]"));
+    if (self->count > LOCKS_MAX) /* the cursor is that of a lock which the caller may read */
+        TRY(status_put_bytes(&reply->out, ",\"next\":", buf_bytes(&reply->cursor)));
+    return buf_printf(&reply->out, "}");
 }

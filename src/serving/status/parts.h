@@ -26,7 +26,8 @@ void status_history_close(void *state);
 MUST err status_events_put(struct status_reply *reply);
 
 /* keys?prefix=P&from=K: one page of the keys and folders right below a prefix. A folder ends with
- * '/', or is cut after STATUS_KEY_BYTES_MAX. `spans` are the first that the caller may watch.
+ * '/', or is cut: after STATUS_KEY_BYTES_MAX, or below such a prefix after 6,000 bytes. `spans` are
+ * the first that the caller may watch.
  *     {"revision", "count", "spans": [{"key", "range_end"}], "has_more_spans",
  *      "rows": [{"key", "count", "cut"} or {"key", "bytes", "version", "revision", "lease"}],
  *      "next": K} */
@@ -41,7 +42,14 @@ MUST err status_versions_put(struct status_reply *reply);
  *     {"leases": [{"id", "count", "keys": [{"key", "cut"}]}], "next": ID} */
 MUST err status_leases_put(struct status_reply *reply);
 
-/* locks?prefix=P: the first locks and elections whose names begin with P. The first of a queue
- * holds the lock. The queue is empty if it is too long to sort.
- *     {"locks": [{"name", "count", "queue": [{"key", "cut", "lease", "revision"}]}], "has_more"} */
+/* lease?id=ID&from=N: one page of a lease's keys, after the first N.
+ *     {"exists", "id", "count", "keys": [{"key", "cut"}]} */
+MUST err status_lease_put(struct status_reply *reply);
+
+/* locks?prefix=P&from=C: one page of the locks and elections whose names begin with P. The first of
+ * a queue holds the lock. The queue is empty if it is too long to sort.
+ *     {"locks": [{"name", "count", "queue": [{"key", "cut", "lease", "revision"}]}], "next": C} */
 MUST err status_locks_put(struct status_reply *reply);
+
+/* lock?folder=NAME/&from=N: one lock as above, with one page of its queue, after the first N. */
+MUST err status_lock_put(struct status_reply *reply);

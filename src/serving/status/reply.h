@@ -6,6 +6,8 @@
 
 /* A key of this length or more is cut. This bounds an answer, and the link that leads back. */
 #define STATUS_KEY_BYTES_MAX ((size_t)1024)
+/* A page of very long keys ends early, because the index gives only whole keys. */
+#define STATUS_COPIED_BYTES_MAX ((size_t)1 << 20)
 
 /* One JSON answer in the making. It lives as long as its request. */
 struct status_reply {

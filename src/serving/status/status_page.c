@@ -75,6 +75,8 @@ static void serve_file(struct request *request, struct bytes body)
     X("keys", status_keys_put, NULL, true)              \
     X("versions", status_versions_put, NULL, true)      \
     X("leases", status_leases_put, NULL, true)          \
+    X("lease", status_lease_put, NULL, true)            \
+    X("lock", status_lock_put, NULL, true)              \
     X("locks", status_locks_put, NULL, true)            \
     X("range", NULL, "/v3/kv/range", true)              \
     X("watch", NULL, "/v3/watch", true)                 \

@@ -22,7 +22,7 @@ from ops_common import ETCD, ROOT, enable_auth
 from status_common import PASSWORD, add_user, as_root, ask, dial, fetch, log_in, parameter, put_all
 
 SEED = int(sys.argv[2]) if len(sys.argv) > 2 else 1
-CUT = 1024
+CUT, LONG_CUT = 1024, 6000  # the second holds below a prefix that was cut
 # Two roles whose ranges overlap, touch and leave gaps. The right to write shows nothing.
 ROLES = [[("READ", b"a/", b"a/b"), ("READ", b"b", b""), ("READ", b"lock/", b"lock0"), ("WRITE", b"/", b"0")],
          [("READ", b"a/a", b"a/b/b"), ("READ", b"a/b/b", b"a/b0"), ("READ", b"many/1", b"many/3"), ("READ", b"\xff/", b"\0")]]
@@ -37,6 +37,10 @@ MATRIX = [
     ("keys", {}, 401, 401, 200, 200, 200),
     ("leases", {}, 401, 401, 200, 200, 200),
     ("locks", {}, 401, 401, 200, 200, 200),
+    ("lease", {"id": 7}, 401, 401, 403, 403, 200),
+    ("lease", {"id": 9}, 401, 401, 403, 200, 200),
+    ("lock", {"folder": b"lock/x/"}, 401, 401, 403, 200, 200),
+    ("lock", {"folder": b"secrets/"}, 401, 401, 403, 403, 200),
     ("versions", {"key": b"b"}, 401, 401, 403, 200, 200),
     ("versions", {"key": b"secret"}, 401, 401, 403, 403, 200),
     ("range", {"q": {"key": b64("b")}}, 401, 401, 403, 200, 200),
@@ -85,13 +89,13 @@ def make_keys(client):
 
 def check_keys(member, sizes, headers=()):
     for prefix in (b"", b"/", b"a", b"a/", b"a/b/", b"a/a/", b"\0", b"\xff", b"\xff/", b"many/", b"size/", b"\xff" * CUT, b"z"):
-        expected = {}
+        expected, cut = {}, CUT if len(prefix) < CUT else LONG_CUT
         for key in sorted(key for key in sizes if key.startswith(prefix)):
-            slash = key.find(b"/", len(prefix), CUT)
-            if slash < 0 and len(key) < CUT:
+            slash = key.find(b"/", len(prefix), cut)
+            if slash < 0 and len(key) < cut:
                 expected[key, "bytes"] = sizes[key]
             else:
-                folder = key[:slash + 1 if slash >= 0 else CUT], "count"
+                folder = key[:slash + 1 if slash >= 0 else cut], "count"
                 expected[folder] = expected.get(folder, 0) + 1
         rows = all_pages(member, "keys", "rows", "from", headers, b64decode, prefix=prefix)
         got = [((b64decode(row["key"]), field), row[field]) for row in rows for field in ("bytes", "count") if field in row]
@@ -147,6 +151,29 @@ def check_leases(member, leases, readable, headers=()):
     assert list(locks(b"lock/y")) == [b"lock/y"]
 
 
+def counted_pages(member, path, field, **query):
+    rows = []
+    while page := ask(member, path, **query, **{"from": len(rows)})[field]:
+        rows += page
+    return [b64decode(row["key"]) for row in rows]
+
+
+def check_long_lists(member, client, leases):
+    """All keys of a lease, all places of a queue and all locks can be reached."""
+    for i in 12, -5, 100:
+        assert counted_pages(member, "lease", "keys", id=i % 2**64) == sorted(leases[i])
+    assert [ask(member, "lease", id=i)["exists"] for i in (100, 99, 2**64 - 1)] == [True, False, False]
+
+    names = [b"queue/%d" % i for i in random.Random(SEED).sample(range(1000), 250)]
+    for at in range(0, len(names), 50):
+        client.txn(*(rpc.RequestOp(request_put=rpc.PutRequest(key=name + b"/64", lease=100)) for name in names[at:at + 50]))
+    assert counted_pages(member, "lock", "queue", folder=b"queue/") == [
+        key for at in range(0, len(names), 50) for key in sorted(name + b"/64" for name in names[at:at + 50])]
+    locks = all_pages(member, "locks", "locks", "from", (), b64decode, prefix=b"queue/")
+    assert sorted(b64decode(lock["name"]) for lock in locks) == sorted(names)
+    client.delete(b"queue/", end=b"queue0")
+
+
 def status_of(answer):
     return 403 if "permission denied" in answer[1] else answer[0]
 
@@ -199,7 +226,8 @@ def check_events(member):
 
 
 def check_bad_queries(member):
-    for path, query in [("keys", {"prefix": "!"}), ("keys", {"prefix": b"x" * (CUT + 1)}), ("versions", {}),
+    for path, query in [("keys", {"prefix": "!"}), ("keys", {"prefix": b"x" * (LONG_CUT + 1)}), ("versions", {}),
+                        ("lock", {}), ("lock", {"folder": b"lock"}), ("lock", {"folder": b"/" * (CUT + 1)}),
                         ("versions", {"key": b"b", "revision": 2**63}), ("versions", {"key": b"b", "revision": 10**9}),
                         ("leases", {"from": -1}), ("history", {"after": "x"}), ("range", {"q": b"{"}), ("range", {"q": "!"})]:
         assert fetch(dial(member), path, **query)[0] == 400, (path, query)
@@ -232,6 +260,7 @@ def main():
         leases = make_leases(client)
         sizes |= {key: 1 for keys in leases.values() for key in keys}
         check_leases(member, leases, lambda key: True)
+        check_long_lists(member, client, leases)
         check_bad_queries(member)
         check_body_is_refused(member)
         check_history(member)
