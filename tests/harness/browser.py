@@ -1,4 +1,4 @@
-"""One tab of a headless Chromium, which can reach nothing but 127.0.0.1."""
+"""One tab of a headless Chromium or Firefox, which can reach nothing but 127.0.0.1."""
 import base64
 import contextlib
 import hashlib
@@ -10,6 +10,7 @@ import tempfile
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
+from harness.firefox import open_firefox
 from harness.programs import need
 from harness.verdict import skip
 from harness.waiting import wait_for
@@ -30,6 +31,13 @@ PATIENCE_S = 90
 def fingerprint(pem):
     key = x509.load_pem_x509_certificate(pem).public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     return base64.b64encode(hashlib.sha256(key).digest()).decode()
+
+
+@contextlib.contextmanager
+def open_firefox_page():
+    """It cannot emulate a device, and knows only the errors that came after the document had loaded."""
+    with open_firefox() as driver:
+        yield FirefoxPage(driver)
 
 
 @contextlib.contextmanager
@@ -69,6 +77,9 @@ class Page:
             meanwhile()
             return re.search(pattern, self.text())
         return wait_for(matches, lambda: f"{pattern} in {self.text()[:3000]}; {self.errors()}", PATIENCE_S)
+
+    def lacks(self, pattern):
+        wait_for(lambda: not re.search(pattern, self.text()), lambda: f"no {pattern} in {self.text()[:3000]}", PATIENCE_S)
 
     def press(self, *keys):
         webdriver.ActionChains(self.driver).send_keys(*keys).perform()
@@ -115,3 +126,11 @@ class Page:
     def errors(self):
         """Exceptions, and breaches of the security policy, since the last call."""
         return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
+
+
+class FirefoxPage(Page):
+    def press(self, *keys):
+        self.driver.press("".join(keys))
+
+    def errors(self):
+        return self.driver.errors()

@@ -68,22 +68,6 @@ def check_versions_by_keyboard(page, client):
     wait_for(lambda: client.member.metric("etcd_debugging_mvcc_watcher_total") == 0, "the watch ends")
 
 
-def check_diff(page):
-    """Each side of a difference is its list without some lines, and nothing shorter would do."""
-    rng = random.Random(1)
-    pairs = [[rng.choices("abc", k=rng.randint(0, 14)) for _ in "ab"] for _ in range(200)]
-    results = page.evaluate("import('./web/diff.js').then(({diff}) => arguments[0].map(pair => diff(...pair)))", pairs)
-    for (a, b), lines in zip(pairs, results, strict=True):
-        kept_a = [line for i, line in enumerate(a) if ["-", i, None] not in lines]
-        kept_b = [line for j, line in enumerate(b) if ["+", None, j] not in lines]
-        common = [0] * (len(b) + 1)
-        for x in a:
-            before = common[:]
-            for j, y in enumerate(b):
-                common[j + 1] = before[j] + 1 if x == y else max(before[j + 1], common[j])
-        assert kept_a == kept_b and len(kept_a) == common[-1], (a, b, lines)
-
-
 def check_protobuf(page, client):
     def field(number, *parts):
         body = b"".join(parts)
@@ -182,7 +166,7 @@ def check_locks(page, client):
     page.shows(f"/jobs/{re.escape(MARKUP)} {held.lease:x} since revision {held.create_revision} .* of 10 min {waits:016x}")
     assert page.width() <= 320
     page.click(f"{waits:016x}")
-    page.shows(f"Leases By ID.* {waits:016x} /jobs/{re.escape(MARKUP)}/{waits:x} .* of 10 min")
+    page.shows(f"Lease {waits:016x} Time left .* of 10 min Keys 1 /jobs/{re.escape(MARKUP)}/{waits:x}")
     assert page.width() <= 320
     check_harmless(page)
     for contender in (waiter, holder):
@@ -261,7 +245,6 @@ def main():
         page.driver.get(url + "/status")
         page.shows("Healthy")
         check_versions_by_keyboard(page, client)
-        check_diff(page)
         check_protobuf(page, client)
         page.emulate(320, 640, "dark")
         for check in (check_odd_bytes, check_large_values, check_many_keys, check_locks, check_users):

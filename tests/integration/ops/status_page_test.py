@@ -69,6 +69,7 @@ def check_devices(page):
         return sum(map(int, re.findall(r"\d+", page.evaluate(f"getComputedStyle(document.body).{style}")))) / 3
     page.emulate(320, 640, "dark")
     assert page.width() <= 320
+    assert page.evaluate("[...document.querySelectorAll('#tabs a')].every(tab => tab.getBoundingClientRect().right <= 320)")
     page.go("keys")
     page.shows("runs with --enable-grpc-gateway=false")
     page.go("")
@@ -108,11 +109,13 @@ def check_failures(page, cluster):
     first, second, third = cluster.members
     third.stop()
     page.shows(rf"Needs attention {third.name}: is unreachable. \[unreachable] The cluster cannot afford")
-    page.shows("Failing The alarm NOSPACE is raised", lambda: as_root(first, "put", "key", input="x" * 10**6, status=None))
+    page.shows("Failing The alarm NOSPACE is raised.* The cluster refuses writes",
+               lambda: as_root(first, "put", "key", input="x" * 10**6, status=None))
     page.go("events?kind=alarm")
     page.shows("Alarm The alarm NOSPACE is raised")
     second.kill()
     page.shows("No quorum This member has no leader.* reaches 1 of 3 voters, and a leader needs 2.* What to do Start the members")
+    page.shows("No leader: may be out of date$")
     page.driver.refresh()
     page.shows("No quorum Signing in needs a quorum.* What to do")
     page.sign_in("root", PASSWORD)
@@ -126,6 +129,8 @@ def check_dashboard_names_the_cause(page, down, healthy):
     address = wait_for(lambda: re.fullmatch(r"(http.*)\n", dashboard.text()), dashboard.errors)[1]
     page.driver.get(address.replace(healthy.client, down.client))
     page.shows(f"No answer from {down.client}: .*connection refused")
+    page.driver.get(address.replace(healthy.client, "127.0.0.1:1"))
+    page.shows("not one of the dashboard's endpoints")
     page.click(healthy.client)
     page.shows("Healthy No alarms")
     watch = "watch?q=" + parameter({"create_request": {"key": "aw=="}})

@@ -1,25 +1,28 @@
 // The frame of the status page: it polls the member, shows the verdict, asks for a password, and opens
 // the view that the address names.
 //
-// A view is a module with open({parameters, signal}), which returns {nodes, update}. `signal` aborts
-// when the view is closed. If there is an `update`, it gets each report, and never overlaps itself.
+// A view is a module with open({parameters, signal}), which returns {nodes, parts}. `signal` aborts
+// when the view is closed. The parts are panels (panel.js) and watches; their `update` gets each report.
 import * as clients from "./clients.js";
 import {$, card, code, heading, html, notice, show, state} from "./dom.js";
 import * as events from "./events.js";
-import {duration} from "./format.js";
+import {ago, clock, duration} from "./format.js";
 import * as key from "./key.js";
 import * as keys from "./keys.js";
+import * as lease from "./lease.js";
 import * as leases from "./leases.js";
+import * as lock from "./lock.js";
 import * as locks from "./locks.js";
 import * as overview from "./overview.js";
-import {nameOf, startOf} from "./report.js";
+import {COSTLY, TIMELESS} from "./panel.js";
+import {hasLeader, nameOf, startOf} from "./report.js";
 import {currentRoute, href} from "./route.js";
-import {fetchReport, hasToken, signIn} from "./session.js";
+import {dropToken, fetchReport, hasToken, signIn} from "./session.js";
 import * as space from "./space.js";
 import {plain, visible} from "./text.js";
 import {noAnswer, noQuorum, verdictOf} from "./verdict.js";
 
-const POLL_MS = 2000;
+const POLL_MS = 2000, LIVE_MS = 6000, TICK_MS = 1000, SCROLL_MS = 100;
 const CANNOT_SIGN_IN = "Signing in needs a quorum, and this member cannot work with one now.";
 
 // A page with `tab` has none of its own. The member checks `needsGateway` and `needsRoot` too.
@@ -31,14 +34,20 @@ const PAGES = new Map(Object.entries({
   keys: {title: "Keys", view: keys, needsGateway: true},
   key: {title: "Key", view: key, needsGateway: true, tab: "keys"},
   leases: {title: "Leases", view: leases, needsGateway: true},
+  lease: {title: "Lease", view: lease, needsGateway: true, tab: "leases"},
   locks: {title: "Locks", view: locks, needsGateway: true},
+  lock: {title: "Lock", view: lock, needsGateway: true, tab: "locks"},
 }));
 
 let report = null; // the newest; null while nobody is signed in
-let current = null; // the open view: {id, closer, update, isBusy}
+let reportedAt = 0;
+let current = null; // the open view: {id, closer, parts, hasLoaded}
 let verdict = null;
 let isPaused = false;
-let isSwitchingUser = false;
+let user; // whom the page last showed as signed in; undefined if anybody may be next
+let isFormKept = false; // only a person closes the form
+let turn = 0; // of the polls; only the newest counts
+let scrollTimer;
 
 // ── Views ──
 
@@ -56,6 +65,7 @@ function refusalOf(page) {
 }
 
 function closeView() {
+  clearTimeout(scrollTimer);
   current?.closer.abort();
   current = null;
   $("view").replaceChildren();
@@ -63,31 +73,33 @@ function closeView() {
 
 // A view stays open for as long as the address and the caller's rights stay the same.
 function openView() {
-  const id = JSON.stringify([location.hash, report.user, report.is_root, report.gateway]);
+  const id = JSON.stringify([report.user, report.is_root, report.gateway]);
   if (id === current?.id) return;
   const hadFocus = $("view").contains(document.activeElement);
   closeView();
   const page = currentPage(), closer = new AbortController(), refusal = refusalOf(page);
-  const {nodes, update} = refusal ? {nodes: [heading(page.title, ""), card(false, refusal)]}
+  const {nodes, parts} = refusal ? {nodes: [heading(page.title, ""), card(false, refusal)], parts: []}
     : page.view.open({parameters: page.parameters, signal: closer.signal});
-  current = {id, closer, update};
+  current = {id, closer, parts};
   $("view").append(...nodes);
   show($("tabs"), [...PAGES].filter(([, {tab}]) => !tab).map(([name, {title}]) =>
     html("a", {href: href(name), "aria-current": name === (page.tab ?? page.name) && "page"}, title)));
   if (hadFocus) $("view").focus({preventScroll: true});
 }
 
+// The browser would restore the scroll position before there is anything to scroll.
 async function updateView() {
-  const view = current;
-  if (!view.update || view.isBusy) return;
-  view.isBusy = true;
-  try {
-    await view.update(report);
-  } catch (error) {
-    // If the member has failed or the token has ended, the next poll says so.
-    if (error.status === undefined && !view.closer.signal.aborted) reportError(error);
-  }
-  view.isBusy = false;
+  const view = current, isFirst = !view.hasBegun;
+  view.hasBegun = true;
+  await Promise.all(view.parts.map(part => part.update(report)));
+  if (view !== current) return;
+  if (isFirst) scrollTo(0, history.state?.scroll ?? 0);
+  view.hasLoaded ||= isFirst;
+  drawAge();
+}
+
+function saveScroll() {
+  if (current?.hasLoaded && scrollY !== history.state?.scroll) history.replaceState({scroll: scrollY}, "");
 }
 
 // ── The frame ──
@@ -104,11 +116,27 @@ function drawVerdict() {
     verdict.steps && [html("h3", {}, "What to do"), html("ol", {}, verdict.steps.map(step => html("li", {}, step)))]);
 }
 
+// The page is as old as the oldest answer that it shows. Without a leader, even a new answer may be old.
+function drawAge() {
+  $("age").hidden = !current;
+  if (!current) return;
+  const shown = current.parts.filter(part => part.askedAt !== undefined && part.kind !== TIMELESS);
+  const oldest = Math.min(reportedAt, ...shown.map(part => part.askedAt)), age = Date.now() - oldest;
+  const isLive = age < LIVE_MS && !isPaused && !$("view").classList.contains("stale") && !shown.some(part => part.kind === COSTLY);
+  const text = isLive ? "Live" : `As of ${clock(oldest)}, ${ago(age)}`;
+  show($("age"), hasLeader(report) ? state(isLive ? "good" : "warn", text) : state("bad", "No leader: may be out of date"));
+}
+
 function setAsking(isAsking) {
   const wasAsking = !$("sign-in").hidden;
   $("sign-in").hidden = !isAsking;
   $("view").hidden = $("tabs").hidden = $("controls").hidden = isAsking;
-  if (isAsking !== wasAsking) $(isAsking ? "user" : "pause").focus();
+  if (isAsking !== wasAsking) $(isAsking ? "user" : "view").focus({preventScroll: true});
+  if (isAsking) return;
+  $("password").value = "";
+  $("cancel").hidden = true;
+  show($("sign-in-note"));
+  show($("sign-in-error"));
 }
 
 function draw() {
@@ -124,30 +152,58 @@ function draw() {
 }
 
 // Nothing that the last user saw stays in the document.
-function askForPassword(hasLeader) {
+function askForPassword(isLed) {
   report = null;
   closeView();
+  dropToken();
   for (const id of ["name", "cluster", "caller", "verdict"]) show($(id));
-  verdict = hasLeader === false ? noQuorum(CANNOT_SIGN_IN) : null;
+  verdict = isLed === false ? noQuorum(CANNOT_SIGN_IN) : null;
   setAsking(true);
   drawVerdict();
+  drawAge();
+}
+
+// Shows the form, and waits for a person. The member may go on answering as another user.
+function endLogin(isLed) {
+  if (user !== undefined && !isFormKept) {
+    isFormKept = true;
+    show($("sign-in-note"), "The member no longer accepts the earlier login.");
+  }
+  askForPassword(isLed);
+}
+
+function take(answer, askedAt) {
+  if (answer.auth_enabled && (isFormKept || (user !== undefined && answer.user !== user))) {
+    endLogin(hasLeader(answer));
+    if ($("sign-in-note").firstChild) show($("cancel"), "Go on as ", visible(answer.user));
+    $("cancel").hidden = false;
+    return;
+  }
+  user = answer.auth_enabled ? answer.user : undefined;
+  [report, reportedAt, verdict, isFormKept] = [answer, askedAt, verdictOf(answer), false];
+  draw();
 }
 
 async function refresh() {
-  const hadToken = hasToken();
+  const own = ++turn, askedAt = Date.now();
   const answer = await fetchReport().catch(error => error);
-  if (isSwitchingUser || (hasToken() && !hadToken)) return; // it was asked for another user
+  if (own !== turn) return;
   $("view").classList.toggle("stale", answer instanceof Error);
   if (!(answer instanceof Error)) {
-    report = answer;
-    verdict = verdictOf(report);
-    draw();
+    take(answer, askedAt);
   } else if (answer.status === 401) {
-    askForPassword(answer.hasLeader);
+    endLogin(answer.hasLeader);
+    $("cancel").hidden = true;
   } else {
     verdict = answer.status === 503 ? noQuorum(`${answer.message}. The page keeps trying.`) : noAnswer(answer.message);
     drawVerdict();
+    drawAge();
   }
+}
+
+function acceptNextUser() {
+  [user, isFormKept] = [undefined, false];
+  return refresh();
 }
 
 async function poll() {
@@ -169,21 +225,31 @@ $("sign-in").onsubmit = async event => {
     show($("sign-in-error"), error.status === 503 ? `${CANNOT_SIGN_IN} Try another member.` : error.message);
     return;
   }
-  isSwitchingUser = false;
-  await refresh();
+  await acceptNextUser();
 };
+$("cancel").onclick = acceptNextUser;
 $("sign-out").onclick = () => location.reload();
 $("switch-user").onclick = () => {
-  isSwitchingUser = true;
+  isFormKept = true;
   askForPassword();
+  show($("cancel"), "Cancel");
+  $("cancel").hidden = false;
 };
 $("pause").onclick = () => {
   isPaused = !isPaused;
   show($("pause"), isPaused ? "Resume" : "Pause");
+  drawAge();
 };
 window.onhashchange = () => {
   if (!report) return;
+  current.id = null;
   draw();
-  scrollTo(0, 0);
 };
+history.scrollRestoration = "manual";
+window.onscroll = () => {
+  clearTimeout(scrollTimer);
+  scrollTimer = setTimeout(saveScroll, SCROLL_MS);
+};
+addEventListener("click", saveScroll, {capture: true}); // a link may be followed before the timer ends
+setInterval(drawAge, TICK_MS);
 poll();

@@ -1,6 +1,7 @@
 // Who has loaded this member in the last minute.
-import {bar, card, choice, heading, html, notice, quiet, slot, table} from "./dom.js";
+import {bar, card, choice, heading, html, notice, quiet, table} from "./dom.js";
 import {bytes, count, duration} from "./format.js";
+import {LIVE, Panel} from "./panel.js";
 import {href} from "./route.js";
 import {call} from "./session.js";
 import {fromBase64, keyName, visible} from "./text.js";
@@ -17,8 +18,7 @@ function nameOf(row) {
   return [Boolean(name) && keyName(name, row.cut), " ", row.address && html("span", {class: name ? "quiet" : "key"}, visible(row.address))];
 }
 
-async function heaviest(by, signal) {
-  const answer = await call("top", {by: by.toUpperCase(), limit: ROWS_MAX}, signal);
+function heaviest(by, answer) {
   if (!answer.rows) return notice("No client has called this member in the last minute.");
   const seconds = Math.max(number(answer, "window_ms") / 1000, 1);
   const rate = (field, format) => row => format(number(row, field) / seconds);
@@ -40,11 +40,12 @@ async function heaviest(by, signal) {
 }
 
 export function open({parameters, signal}) {
-  const by = Object.hasOwn(GROUPS, parameters.by) ? parameters.by : "client", result = slot();
+  const by = Object.hasOwn(GROUPS, parameters.by) ? parameters.by : "client";
+  const result = new Panel(LIVE, () => call("top", {by: by.toUpperCase(), limit: ROWS_MAX}, signal), answer => heaviest(by, answer));
   const options = Object.keys(GROUPS).map(name => [`By ${name}`, href("clients", {by: name}), name === by]);
   return {
     nodes: [heading("Clients", "The heaviest load on this member. Other members have their own clients.", choice("Group", options)),
       card(false, result.node)],
-    update: () => result.load(() => heaviest(by, signal)),
+    parts: [result],
   };
 }

@@ -1,44 +1,55 @@
-// The difference between two lists of lines, in bounded time.
+// The shortest difference between two lists of lines, in bounded time: E. Myers, "An O(ND) Difference
+// Algorithm and Its Variations", 1986.
 
-const CELLS_MAX = 4e6; // of the table of common subsequences
+const EDITS_MAX = 4000, STEPS_MAX = 1e8; // the search keeps EDITS_MAX² / 2 numbers
 const CONTEXT = 3;
 
-// Yields [sign, index in `a`, index in `b`] for the lines between the common start and the common end.
-// If those are too many to align, all of `a` count as removed and all of `b` as added.
-function* align(a, b, start, n, m) {
-  const width = m + 1, fits = (n + 1) * width <= CELLS_MAX;
-  const common = new Uint16Array(fits ? (n + 1) * width : 0); // [i, j]: of the rests from i and j on
-  for (let i = n - 1; fits && i >= 0; i--) {
-    for (let j = m - 1; j >= 0; j--) {
-      const at = i * width + j;
-      common[at] = a[start + i] === b[start + j] ? common[at + width + 1] + 1 : Math.max(common[at + width], common[at + 1]);
+// In round d, entry i is the furthest index of `a` that d edits reach, i of which are removals.
+// The last edit on the way there is an addition, or else a removal.
+const isAddition = (before, i) => i === 0 || (i < before.length && before[i - 1] < before[i]);
+
+// Returns the rounds up to the one that reaches the end of both lists; null if that takes too long.
+function search(a, b) {
+  const rounds = [];
+  for (let d = 0, steps = 0; d <= EDITS_MAX && steps < STEPS_MAX; d++) {
+    const before = rounds.at(-1) ?? [0], round = new Int32Array(d + 1);
+    rounds.push(round);
+    for (let i = 0; i <= d; i++) {
+      let x = isAddition(before, i) ? before[i] : before[i - 1] + 1, y = x - 2 * i + d;
+      for (; x < a.length && y < b.length && a[x] === b[y]; steps++) x++, y++;
+      round[i] = x;
+      if (x === a.length && y === b.length) return rounds;
     }
   }
-  for (let i = 0, j = 0; i < n || j < m;) {
-    const both = i < n && j < m;
-    if (fits && both && a[start + i] === b[start + j]) yield [" ", start + i++, start + j++];
-    else if (both ? !fits || common[(i + 1) * width + j] >= common[i * width + j + 1] : i < n) yield ["-", start + i++, null];
-    else yield ["+", null, start + j++];
+  return null;
+}
+
+// Returns for each line of `a` its partner in `b`, or -1; null if the search has given up.
+function partnersOf(a, b) {
+  // A line that the other side lacks has no partner, and need not be searched.
+  const numbers = new Map(a.map((line, i) => [line, i])), ofB = new Set(b);
+  const inA = [...a.keys()].filter(i => ofB.has(a[i])), inB = [...b.keys()].filter(j => numbers.has(b[j]));
+  const rounds = search(Int32Array.from(inA, i => numbers.get(a[i])), Int32Array.from(inB, j => numbers.get(b[j])));
+  if (!rounds) return null;
+  const partners = new Int32Array(a.length).fill(-1);
+  for (let d = rounds.length - 1, i = (inA.length - inB.length + d) / 2; d >= 0; d--) {
+    const before = rounds[d - 1] ?? [0], adds = isAddition(before, i);
+    for (let x = adds ? before[i] : before[i - 1] + 1; x < rounds[d][i]; x++) partners[inA[x]] = inB[x - 2 * i + d];
+    if (!adds) i--;
   }
+  return partners;
 }
 
 // Returns [sign, index in `a`, index in `b`] for the changed lines and their neighbours. The sign is
-// "+", "-", " ", or "…" where unchanged lines are left out. Empty if the lists are equal.
+// "+", "-", " ", or "…" where unchanged lines are left out. Empty if the lists are equal, and null if
+// they differ in too many places.
 export function diff(a, b) {
-  const shorter = Math.min(a.length, b.length);
-  let start = 0, end = 0;
-  while (start < shorter && a[start] === b[start]) start++;
-  while (end < shorter - start && a.at(-1 - end) === b.at(-1 - end)) end++;
-  if (a.length === b.length && start === shorter) return [];
-
-  // One line more than is shown, so that the gap is noticed below.
-  const same = (count, i, j) => Array.from({length: count}, (_, k) => [" ", i + k, j + k]);
-  const before = Math.min(start, CONTEXT + 1);
-  const lines = [
-    ...same(before, start - before, start - before),
-    ...align(a, b, start, a.length - start - end, b.length - start - end),
-    ...same(Math.min(end, CONTEXT + 1), a.length - end, b.length - end),
-  ];
-  const isShown = i => lines.slice(Math.max(i - CONTEXT, 0), i + CONTEXT + 1).some(([sign]) => sign !== " ");
-  return lines.flatMap((line, i) => isShown(i) ? [line] : i === 0 || isShown(i - 1) ? [["…"]] : []);
+  const partners = partnersOf(a, b), lines = [];
+  if (!partners) return null;
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
+    lines.push(partners[i] === -1 ? ["-", i++, null] : partners[i] === j ? [" ", i++, j++] : ["+", null, j++]);
+  }
+  const isShown = new Uint8Array(lines.length);
+  lines.forEach(([sign], i) => sign !== " " && isShown.fill(1, Math.max(i - CONTEXT, 0), i + CONTEXT + 1));
+  return isShown.includes(1) ? lines.flatMap((line, i) => isShown[i] ? [line] : i === 0 || isShown[i - 1] ? [["…"]] : []) : [];
 }

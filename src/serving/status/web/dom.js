@@ -26,18 +26,24 @@ function copyInto(old, node) {
   copyChildren(old, node);
 }
 
+const identityOf = (node, i) => node.dataset?.id ?? `${i} ${node.nodeName}`;
+
 function copyChildren(parent, model) {
-  const nodes = [...model.childNodes], olds = [...parent.childNodes];
-  for (const old of olds.slice(nodes.length)) old.remove();
-  nodes.forEach((node, i) => {
-    if (!olds[i]) parent.append(node);
-    else if (olds[i].nodeName === node.nodeName) copyInto(olds[i], node);
-    else olds[i].replaceWith(node);
+  const olds = new Map([...parent.childNodes].map((old, i) => [identityOf(old, i), old]));
+  const nodes = [...model.childNodes].map((node, i) => {
+    const id = identityOf(node, i), old = olds.get(id);
+    olds.delete(id);
+    if (old) copyInto(old, node);
+    return old ?? node;
   });
+  const kept = new Set(nodes);
+  for (const old of [...parent.childNodes]) if (!kept.has(old)) old.remove();
+  nodes.forEach((node, i) => parent.childNodes[i] === node || parent.insertBefore(node, parent.childNodes[i] ?? null));
 }
 
 // Gives the parent these children. Existing nodes are changed in place, so that the focus and the
-// selection stay, and screen readers do not repeat what has not changed.
+// selection stay, and screen readers do not repeat what has not changed. A node is known by its data-id,
+// or else by its place.
 export const show = (parent, ...children) => copyChildren(parent, html("div", {}, children));
 
 export const quiet = (...text) => html("p", {class: "quiet"}, text);
@@ -55,10 +61,11 @@ export const facts = rows => html("dl", {}, rows.map(([name, value, tone]) =>
   html("div", {}, html("dt", {}, name), html("dd", {class: tone}, value))));
 
 // Columns are [title, row => cell, class]. On a phone each row becomes a block, with the titles inside.
-export function table(columns, rows) {
+// With `idOf`, the focus stays with a row while others come and go.
+export function table(columns, rows, idOf) {
   return html("table", {},
     html("thead", {}, html("tr", {}, columns.map(([title, , kind]) => html("th", {scope: "col", class: kind}, title)))),
-    html("tbody", {}, rows.map(row => html("tr", {},
+    html("tbody", {}, rows.map(row => html("tr", {"data-id": idOf?.(row)},
       columns.map(([title, cell, kind]) => html("td", {"data-label": title, class: kind}, cell(row)))))));
 }
 
@@ -73,18 +80,9 @@ export function bar(...shares) {
   }));
 }
 
-// Links that work as one choice. Options are [text, href, whether it is chosen].
+// Links or buttons that work as one choice. Options are [text, href or function, whether it is chosen].
 export const choice = (label, options) => html("nav", {class: "choice", "aria-label": label},
-  options.map(([text, href, chosen]) => html("a", {href, "aria-current": chosen && "true"}, text)));
-
-// A place for what has to be fetched. Of overlapping loads, the one that began last is shown.
-export function slot() {
-  const node = html("div", {class: "stack"}, notice("Loading…"));
-  let newest = 0;
-  async function load(produce) {
-    const turn = ++newest;
-    const children = await produce().catch(error => html("p", {class: "notice bad", role: "alert"}, error.message));
-    if (turn === newest) show(node, children);
-  }
-  return {node, load};
-}
+  options.map(([text, target, chosen]) => {
+    const mark = {"aria-current": chosen && "true"};
+    return typeof target === "string" ? html("a", {href: target, ...mark}, text) : button(text, target, mark);
+  }));

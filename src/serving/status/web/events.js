@@ -1,6 +1,7 @@
 // What has happened to this member since its start (base/chronicle.h).
-import {choice, heading, html, notice, show, state} from "./dom.js";
+import {card, choice, heading, html, notice, state} from "./dom.js";
 import {ago, bytes, clock, count, date} from "./format.js";
+import {LIVE, Panel} from "./panel.js";
 import {nameOf, runOf} from "./report.js";
 import {href} from "./route.js";
 import {ask} from "./session.js";
@@ -45,11 +46,11 @@ export function eventList(report, events) {
 }
 
 export function open({parameters: {kind = ""}, signal}) {
-  const eventsOf = eventFeed(signal), list = html("section", {class: "card"});
+  const list = new Panel(LIVE, eventFeed(signal), (events, report) => eventList(report, events.filter(e => !kind || e.kind === kind)));
   const options = Object.entries({"": "All", ...KINDS}).map(([name, text]) => [text, href("events", {kind: name}), name === kind]);
   return {
     nodes: [heading("Events", "What this member has seen since its start: the newest 32 of each kind. The log keeps the rest."),
-      choice("Kind", options), list],
-    update: async report => show(list, eventList(report, (await eventsOf(report)).filter(e => !kind || e.kind === kind))),
+      choice("Kind", options), card(false, list.node)],
+    parts: [list],
   };
 }

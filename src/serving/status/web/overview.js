@@ -3,6 +3,7 @@ import {chart} from "./chart.js";
 import {bar, card, facts, html, quiet, show, state} from "./dom.js";
 import {eventFeed, eventList} from "./events.js";
 import {UNKNOWN, ago, bytes, clock, count, duration, shortCount} from "./format.js";
+import {LIVE, Panel} from "./panel.js";
 import {certificatesOf, hasLeader, membersOf, problemsOf, quotaOf, runOf, value} from "./report.js";
 import {href} from "./route.js";
 import {ask, isInDashboard} from "./session.js";
@@ -108,18 +109,18 @@ export function open({signal}) {
   const members = html("ul", {class: "members", "aria-label": "Members"});
   const figures = html("div", {class: "grid four"}), recent = html("section", {class: "card"}), updated = quiet();
 
-  async function update(report) {
-    const [samples, events] = await Promise.all([samplesOf(report), eventsOf(report)]);
-    show(members, membersOf(report).map(member => memberCard(report, member)));
+  // The members need no further question, so they never wait for the panel's turn.
+  const update = report => show(members, membersOf(report).map(member => memberCard(report, member)));
+  const panel = new Panel(LIVE, report => Promise.all([samplesOf(report), eventsOf(report)]), ([samples, events], report) => {
     for (const one of charts) one.update(samples);
     show(figures, factCards(report, events));
     show(recent, html("div", {class: "row spread"}, html("h2", {}, "Latest events"), html("a", {href: href("events")}, "All events")),
       eventList(report, events.slice(-EVENTS_SHOWN)));
     show(updated, `As this member saw it at ${clock(report.now_ms)}. Latencies are means over five seconds.`);
-  }
+  });
   return {
-    nodes: [html("h1", {class: "unseen"}, "Overview"), members, html("div", {class: "grid three"}, charts.map(c => c.node)),
-      figures, recent, updated],
-    update,
+    nodes: [html("h1", {class: "unseen"}, "Overview"), members, panel.node,
+      html("div", {class: "grid three"}, charts.map(c => c.node)), figures, recent, updated],
+    parts: [{update}, panel],
   };
 }

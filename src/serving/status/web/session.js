@@ -6,15 +6,18 @@ const SLOW_TIMEOUT_MS = 60000; // for questions that walk the store
 let token = ""; // kept in memory only
 
 export const hasToken = () => token !== "";
+// Without a token, the member may still answer: as the user of a certificate, or of the dashboard.
+export const dropToken = () => token = "";
 
 // The path under `etcdctl dashboard`: /SECRET/HOST:PORT/.
 export const isInDashboard = /^\/[0-9a-f]{32}\/[^/]+:\d+\/$/.test(location.pathname);
 
-// `status` is HTTP's, or 0 if there was no answer.
-class Failure extends Error {
+// `status` is HTTP's, or 0 if there was no answer. The dashboard says 502 for that.
+export class Failure extends Error {
   constructor(status, body) {
-    super(body.message.replace("etcdserver: ", "").replace("mvcc: ", "").replace(/^./, first => first.toUpperCase()));
+    super(body.message.replace(/rpc error: code = \w+ desc = |etcdserver: |mvcc: /g, "").replace(/^./, first => first.toUpperCase()));
     this.status = status;
+    this.isSilence = status === 0 || status === 502;
     this.hasLeader = body.has_leader;
   }
 }
@@ -43,18 +46,10 @@ async function send(url, options) {
   throw new Failure(response.status, {...body, message});
 }
 
-async function get(path, query, signal) {
-  const sent = token;
-  try {
-    return await send(`${path}?${Object.entries(query).map(pair => pair.join("=")).join("&")}`,
-      {headers: sent ? {Authorization: sent} : {}, signal});
-  } catch (error) {
-    if (error.status === 401 && sent === token) token = "";
-    throw error;
-  }
-}
+const get = (path, query, signal) => send(`${path}?${Object.entries(query).map(pair => pair.join("=")).join("&")}`,
+  {headers: token ? {Authorization: token} : {}, signal});
 
-const limited = (signal, ms) => AbortSignal.any([signal, AbortSignal.timeout(ms)]);
+export const limited = (signal, ms) => AbortSignal.any([signal, AbortSignal.timeout(ms)]);
 
 // A byte string as a parameter.
 export const base64url = bytes => btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
@@ -71,8 +66,9 @@ export const call = (method, message, signal) => ask(method, {q: base64url(JSON.
 export async function* stream(method, messages, onBytes, signal) {
   const response = await get(method, {q: base64url(messages.map(m => JSON.stringify(m)).join(""))}, signal);
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  const read = () => reader.read().catch(lost);
   let line = "";
-  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+  for (let chunk = await read(); !chunk.done; chunk = await read()) {
     onBytes(chunk.value.length);
     const parts = chunk.value.split("\n");
     for (const part of parts.slice(0, -1)) {

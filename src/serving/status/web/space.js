@@ -1,6 +1,7 @@
 // Which prefixes take the space, one level at a time. Each answer walks the index, so nothing polls.
-import {bar, button, card, heading, html, notice, quiet, slot, table} from "./dom.js";
+import {bar, button, card, heading, html, notice, quiet, table} from "./dom.js";
 import {bytes, count, plural} from "./format.js";
+import {COSTLY, Panel} from "./panel.js";
 import {breadcrumbs, href, keyLink} from "./route.js";
 import {call} from "./session.js";
 import {fromBase64, keyName} from "./text.js";
@@ -18,8 +19,7 @@ function nameOf({prefix, cut}) {
   return html("a", {class: "folder", href: href("space", {prefix})}, keyName(prefix, cut));
 }
 
-async function usage(prefix, signal) {
-  const answer = await call("du", {prefix: btoa(prefix), depth: 1, limit: ROWS_MAX}, signal);
+function usage(answer) {
   const total = rowOf(answer.total), rows = (answer.rows ?? []).map(rowOf), all = total.live + total.history;
   if (!rows.length) return notice("Nothing is stored under this prefix.");
   return [
@@ -32,19 +32,19 @@ async function usage(prefix, signal) {
       ["Keys", row => count(row.keys), "number"],
       ["Live", row => bytes(row.live), "number"],
       ["History", row => bytes(row.history), "number"],
-    ], rows),
-    answer.omitted_rows && quiet(`${plural(+answer.omitted_rows, "smaller row")} left out.`),
+    ], rows, row => row.prefix),
+    answer.omitted_rows && quiet(`${plural(+answer.omitted_rows, "smaller row")} left out. Browse these keys to reach all.`),
   ];
 }
 
 export function open({parameters: {prefix = ""}, signal}) {
-  const result = slot(), refresh = () => result.load(() => usage(prefix, signal));
-  refresh();
+  const result = new Panel(COSTLY, () => call("du", {prefix: btoa(prefix), depth: 1, limit: ROWS_MAX}, signal), usage);
   return {
     nodes: [
       heading("Space", "What fills the quota. A compaction frees the history.",
-        html("a", {class: "button", href: href("keys", {prefix})}, "Browse these keys"), button("Refresh", refresh)),
+        html("a", {class: "button", href: href("keys", {prefix})}, "Browse these keys"), button("Refresh", result.refresh)),
       card(false, breadcrumbs("space", prefix), result.node),
     ],
+    parts: [result],
   };
 }

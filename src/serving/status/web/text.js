@@ -35,7 +35,7 @@ export function textOf(bytes) {
   }
 }
 
-const decode = bytes => bytes.replace(SEQUENCE, found =>
+export const decode = bytes => bytes.replace(SEQUENCE, found =>
   found.length > 1 ? decoder.decode(toArray(found)) : String.fromCharCode(STRAY + found.charCodeAt(0)));
 const encode = text => Array.from(new TextEncoder().encode(text), byte => String.fromCharCode(byte)).join("");
 

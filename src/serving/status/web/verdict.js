@@ -9,8 +9,7 @@ const quorumSteps = () => [
   "Start the members that are down. With their data, nothing is lost.",
   ["If they run, this member may be cut off. Open another member’s page, and run ", code("etcd doctor"),
     " on the hosts."],
-  ["Only if a majority is gone for good, restart one survivor with ", code("--force-new-cluster"),
-    " (", code("etcd doctor"), " finds the one with the newest data)",
+  ["Only if a majority is gone for good, run ", code("etcd force"), " on the survivor with the newest data",
     ", or restore a backup. Read “Recover from quorum loss” in the manual first."],
 ];
 
@@ -26,12 +25,15 @@ function remediesOf(problems) {
   return steps;
 }
 
-function marginOf(report) {
+// What an alarm means for clients, whatever the members' health.
+const EFFECTS = {"no-space": "The cluster refuses writes that need space.", corrupt: "The cluster refuses reads and writes."};
+
+function marginOf(report, fails) {
   const spare = value(report, "coracle_failure_tolerance");
   if (spare === undefined) return "";
   if (spare < 0) return "This member sees no majority of healthy members.";
   if (spare === 0) return "The cluster cannot afford to lose a member.";
-  return `The cluster can lose ${plural(spare, "member")} and keep working.`;
+  return `The cluster can lose ${plural(spare, "member")} and keep ${fails ? "its quorum" : "working"}.`;
 }
 
 function leaderless(members, sentences) {
@@ -53,7 +55,8 @@ export function verdictOf(report) {
   if (!problems.length) return {tone: "good", title: "Healthy", sentences: [`No alarms. ${marginOf(report)}`]};
   const fails = value(report, "coracle_failure_tolerance") < 0 || problems.some(p => p.tone === "bad");
   const [tone, title] = fails ? ["bad", "Failing"] : ["warn", "Needs attention"];
-  return {tone, title, sentences: [...sentences, marginOf(report)], steps};
+  const effects = [...new Set(problems.map(p => EFFECTS[p.kind]))].filter(Boolean);
+  return {tone, title, sentences: [...sentences, ...effects, marginOf(report, fails)], steps};
 }
 
 // [tone, word] for one member of membersOf().
