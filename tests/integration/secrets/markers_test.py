@@ -227,7 +227,10 @@ def ordinary_work():
         member.stop()
         assert_clean("the log", member.log_text(), secrets)
         assert_clean_files(folder, secrets)
-        assert_clean_files(member.dir, [secret for secret in secrets if secret != VALUE])  # the log holds the value
+        # Raft carries values and simple tokens to the other members, so its log holds them.
+        wal = Path(member.dir, "member/wal").rename(folder + "/wal")
+        assert_clean_files(wal, [secret for secret in secrets if secret not in (VALUE, token)])
+        assert_clean_files(member.dir, secrets)
 
 
 class PlainWay:
