@@ -1,6 +1,7 @@
 #include "tool/command.h"
 
 #include "base/check.h"
+#include "base/secret.h"
 #include "tls/providers.h"
 
 #include <stdlib.h>
@@ -221,6 +222,17 @@ static int usage_error(const struct command *self, const char *why)
     return CTL_ERROR;
 }
 
+/* After a secret flag with one dash, as the v2 tool takes it, the value stands in the command's
+ * place. */
+static const char *unknown_word(struct strings args, unsigned at)
+{
+    const char *before = at ? args.items[at - 1] : "";
+    for (const struct flag *flag = root->flags; flag && flag->name; flag++)
+        if (flag->is_secret && before[0] == '-' && strcmp(before + 1, flag->name) == 0)
+            return SECRET_HIDDEN;
+    return args.items[at];
+}
+
 /* Within a group, etcd's tool prints the group's help and succeeds. Scripts still get both. */
 static int unknown_command(const struct command *parent, const char *name, bool flags_are_good)
 {
@@ -282,7 +294,7 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
         unsigned at = flags_first_argument(sets, set_count, args);
         const struct command *child = at < args.count ? command_find(self, args.items[at]) : NULL;
         if (!child) {
-            unknown = at < args.count && !partial ? args.items[at] : NULL;
+            unknown = at < args.count && !partial ? unknown_word(args, at) : NULL;
             break;
         }
         args = without(args, at, &ctl->arena);

@@ -157,6 +157,9 @@ def wrong_flags_of_the_tools():
                   ["-uroot:" + PASSWORD], ["--pasword=" + PASSWORD], ["--user=root:" + PASSWORD, "--password=x"]):
         add(ETCDCTL, *brief, "get", "key", *words)
         add(ETCDCTL, "--timeout=20ms", *words, "ls", ETCDCTL_API="2")
+    for flag in secret_flags:
+        add(ETCDCTL, *brief, "-" + flag, PASSWORD, "get", "key")
+        add(ETCDCTL, *brief, "member", "-" + flag, PASSWORD, "list")
     add(ETCDCTL, *brief, "get", "key", ETCDCTL_PASWORD=PASSWORD)
     add(ETCDCTL, *brief, "get", "key", "--endpoints=https://etcd.invalid:1",
         HTTPS_PROXY="http://root:%s@%s" % (IN_URL, NOBODY))
