@@ -2,18 +2,8 @@
  * Thread: any.  Owns: nothing; bytes point into the message. */
 #pragma once
 
+#include "wire/numbers.h"
 #include "wire/splice.h"
-
-/* Fields of WatchResponse. */
-enum {
-    WATCH_FIELD_ID = 2,
-    WATCH_FIELD_CREATED = 3,
-    WATCH_FIELD_CANCELED = 4,
-    WATCH_FIELD_COMPACT_REVISION = 5,
-    WATCH_FIELD_CANCEL_REASON = 6,
-    WATCH_FIELD_FRAGMENT = 7,
-    WATCH_FIELD_EVENTS = 11,
-};
 
 /* The watch_id of a response that concerns the whole stream, or no watch. */
 #define WATCH_ID_NONE (-1)

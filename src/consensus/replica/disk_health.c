@@ -8,6 +8,7 @@
 #include "raft/borrowed.h"
 #include "replica/replica_internal.h"
 #include "state/alarms.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #define DISK_ALARM_MASK (UINT64_MAX << 32)
@@ -15,7 +16,7 @@
 /* Few entries follow an alarm, because writes are refused before they reach the log. */
 enum { RECALL_ENTRIES_MAX = 5000, RECALL_BYTES_MAX = 64 << 20 };
 /* Of InternalRaftRequest, its header and its AlarmRequest. */
-enum { FIELD_ALARM = 10, FIELD_HEADER = 100, FIELD_ID = 1, FIELD_ACTION = 1, FIELD_MEMBER = 2 };
+enum { FIELD_ID = 1, FIELD_ACTION = 1, FIELD_MEMBER = 2 };
 enum { ACTION_ACTIVATE = 1, ACTION_DEACTIVATE = 2 };
 
 bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)
@@ -71,10 +72,10 @@ void disk_recall_alarms(struct replica *self)
         if (index <= self->log.snapshot_index || index > self->log.last ||
             log.entries(log.ctx, index, index + 1, UINT64_MAX, 1, &entry, &count).code)
             return;
-        uint64_t action = number_in(entry.data, FIELD_ALARM, FIELD_ACTION);
-        uint64_t member_id = number_in(entry.data, FIELD_ALARM, FIELD_MEMBER);
+        uint64_t action = number_in(entry.data, ENTRY_FIELD_ALARM, FIELD_ACTION);
+        uint64_t member_id = number_in(entry.data, ENTRY_FIELD_ALARM, FIELD_MEMBER);
         if (action == ACTION_ACTIVATE) {
-            disk_alarm_applied(self, number_in(entry.data, FIELD_HEADER, FIELD_ID));
+            disk_alarm_applied(self, number_in(entry.data, ENTRY_FIELD_HEADER, FIELD_ID));
             relief_note_alarm(self, entry.data);
         }
         bytes += entry.data.len;

@@ -4,11 +4,11 @@
 #include "base/prng.h"
 #include "replica/replica_internal.h"
 #include "state/v2_history.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
-#define FIELD_HISTORY_ID 20000 /* far above the fields of InternalRaftRequest */
-#define NEW_MS           60000 /* members that run have called a new founder by then */
-#define CALLS_MS         15000 /* a member that runs calls again within this time */
+#define NEW_MS   60000 /* members that run have called a new founder by then */
+#define CALLS_MS 15000 /* a member that runs calls again within this time */
 
 /* --- the log ----------------------------------------------------------------------------- */
 
@@ -155,10 +155,10 @@ bool own_history_needs_id(struct replica *self)
 void own_history_propose_id(struct replica *self, struct bytes attributes, struct arena *arena)
 {
     uint64_t id = self->history.drawn_id;
-    size_t len = attributes.len + wire_varint_field_size(FIELD_HISTORY_ID, id);
+    size_t len = attributes.len + wire_varint_field_size(ENTRY_FIELD_HISTORY_ID, id);
     uint8_t *data = arena_alloc_bytes(arena, len);
     memcpy(data, attributes.data, attributes.len);
-    (void)wire_put_varint_field(data + attributes.len, FIELD_HISTORY_ID, id);
+    (void)wire_put_varint_field(data + attributes.len, ENTRY_FIELD_HISTORY_ID, id);
     if (err_ok(cluster_propose_own(self, bytes_of(data, len))))
         self->history.drawn_term = raft_term(self->raft);
 }
@@ -169,7 +169,7 @@ void own_history_read_id(struct replica *self, const struct raft_entry *entry)
     struct wire_field_iter iter = wire_field_iter_of(entry->data);
     struct wire_field field;
     while (wire_field_iter_next(&iter, &field)) {
-        if (field.number != FIELD_HISTORY_ID || field.type != WIRE_VARINT)
+        if (field.number != ENTRY_FIELD_HISTORY_ID || field.type != WIRE_VARINT)
             continue;
         self->history.has_seen_all = false;
         if (entry->index > self->history.known.id_index &&

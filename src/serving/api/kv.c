@@ -14,11 +14,11 @@
 #include "state/op_metrics.h"
 #include "state/request.h"
 #include "state/txn.h"
+#include "wire/numbers.h"
 
 #include <stdlib.h>
 
 /* Fields of InternalRaftRequest. */
-enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5, FIELD_TXN = 6, FIELD_COMPACTION = 7 };
 
 /* ── Range ──────────────────────────────────────────────────────────────────────────────────── */
 
@@ -247,7 +247,7 @@ static struct mvcc_span *keep_span(struct request *request, ProtobufCBinaryData 
 
 static void propose_put(struct request *request)
 {
-    propose_request(request, FIELD_PUT, put_done);
+    propose_request(request, ENTRY_FIELD_PUT, put_done);
 }
 
 static void kv_put(struct request *request, const ProtobufCMessage *message)
@@ -306,7 +306,7 @@ static void kv_delete_range(struct request *request, const ProtobufCMessage *mes
     kv_spare_v2(request, (ProtobufCMessage *)(uintptr_t)message);
     if (del->prev_kv)
         request->data = keep_span(request, del->key, del->range_end);
-    propose_request(request, FIELD_DELETE_RANGE, delete_done);
+    propose_request(request, ENTRY_FIELD_DELETE_RANGE, delete_done);
 }
 
 static void compact_done(struct request *request, const struct replica_reply *reply)
@@ -321,7 +321,7 @@ static void kv_compact(struct request *request, const ProtobufCMessage *message)
 {
     const Etcdserverpb__CompactionRequest *compaction = (const void *)message;
     request->until_swept = compaction->physical;
-    propose_request(request, FIELD_COMPACTION, compact_done);
+    propose_request(request, ENTRY_FIELD_COMPACTION, compact_done);
 }
 
 static void *page_counts_open(struct front *front)

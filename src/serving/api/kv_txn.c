@@ -8,9 +8,9 @@
 #include "front/answer.h"
 #include "state/txn.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 #include "wire/txn.h"
 
-enum { FIELD_TXN = 6 };
 /* Fields of ResponseOp's oneof. */
 enum { RESPONSE_RANGE = 1, RESPONSE_PUT = 2, RESPONSE_DELETE = 3, RESPONSE_TXN = 4 };
 
@@ -324,7 +324,7 @@ static void propose_txn(struct request *request)
     kv_spare_v2(request, (ProtobufCMessage *)(uintptr_t)request->message);
     if (request->access.caller.revision)
         make_etcd_check_author(request);
-    propose_request(request, FIELD_TXN, txn_done);
+    propose_request(request, ENTRY_FIELD_TXN, txn_done);
 }
 
 void kv_txn(struct request *request, const ProtobufCMessage *message)

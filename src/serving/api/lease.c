@@ -14,11 +14,11 @@
 #include "front/answer.h"
 #include "lease/lease.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 
 #include <stdlib.h>
 
 /* Fields of InternalRaftRequest. */
-enum { FIELD_LEASE_GRANT = 8, FIELD_LEASE_REVOKE = 9 };
 /* Leases or keys that one slice lists. */
 enum { LIST_BUDGET = 1000 };
 /* This many bytes of key cost as much budget as one key. */
@@ -61,7 +61,7 @@ static void lease_grant(struct request *request, const ProtobufCMessage *message
         request->raw = wire_encode_arena(&chosen.base, &request->arena);
         request->canonical = true;
     }
-    propose_request(request, FIELD_LEASE_GRANT, grant_done);
+    propose_request(request, ENTRY_FIELD_LEASE_GRANT, grant_done);
 }
 
 static void revoke_done(struct request *request, const struct replica_reply *reply)
@@ -79,7 +79,7 @@ static void lease_revoke(struct request *request, const ProtobufCMessage *messag
     const struct auth_view *auth = &front_view(request->front)->auth;
     if (auth->enabled && err_ok(auth_decide(auth, &request->access.caller, AUTH_RULE_ROOT, NULL)))
         request->access.caller.revision = AUTH_REVISION_ANY;
-    propose_request(request, FIELD_LEASE_REVOKE, revoke_done);
+    propose_request(request, ENTRY_FIELD_LEASE_REVOKE, revoke_done);
 }
 
 /* ── Lists of any length ────────────────────────────────────────────────────────────────────────

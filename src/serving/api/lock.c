@@ -6,8 +6,7 @@
 #include "api/propose.h"
 #include "v3lockpb.pb-c.h"
 #include "wire/encode.h"
-
-enum { FIELD_DELETE_RANGE = 5 };
+#include "wire/numbers.h"
 
 /* No key is older. The contender's own may be gone too, because its lease has ended meanwhile. The
  * header has a revision at which it holds the lock, so that holders can be ordered by it. */
@@ -90,7 +89,7 @@ static void lock_unlock(struct request *request, const ProtobufCMessage *message
     }
     request->raw = wire_encode_arena(&del.base, &request->arena);
     request->canonical = true;
-    propose_request(request, FIELD_DELETE_RANGE, unlocked);
+    propose_request(request, ENTRY_FIELD_DELETE_RANGE, unlocked);
 }
 
 static void unlock_refuse(struct request *request, const ProtobufCMessage *message, err why)

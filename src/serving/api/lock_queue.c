@@ -10,11 +10,11 @@
 #include "state/txn.h"
 #include "wire/binary.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { FIELD_DELETE_RANGE = 5, FIELD_TXN = 6, FIELD_LEASE_GRANT = 8 };
 #define GRANT_COST_BYTES 64
 #define SEARCH_BUDGET    2000
 
@@ -78,7 +78,7 @@ static void propose_conditional(struct request *request, const struct conditiona
     if (e.code)
         request_fail(request, e);
     else
-        propose(request, FIELD_TXN, &what->txn.base, on_reply);
+        propose(request, ENTRY_FIELD_TXN, &what->txn.base, on_reply);
 }
 
 /* ── A contender ────────────────────────────────────────────────────────────────────────────── */
@@ -102,7 +102,7 @@ static void take_key_away(struct request *request)
         what.compare.lease = self->lease;
     }
     bool compares = self->only_own_create || is_unconfirmed;
-    unsigned field = compares ? FIELD_TXN : FIELD_DELETE_RANGE;
+    unsigned field = compares ? ENTRY_FIELD_TXN : ENTRY_FIELD_DELETE_RANGE;
     struct bytes body = wire_encode_arena(compares ? &what.txn.base : &what.del.base, &arena);
     uint64_t id = front_next_id(front);
     /* The caller was permitted to write this key, or it would not be there. The key must go even
@@ -225,7 +225,7 @@ void lock_queue_make_lease(struct request *request, void (*then)(struct request 
     while (grant.id == 0);
     grant.ttl = LOCK_QUEUE_LEASE_TTL_S;
     self->then = then;
-    propose(request, FIELD_LEASE_GRANT, &grant.base, granted);
+    propose(request, ENTRY_FIELD_LEASE_GRANT, &grant.base, granted);
 }
 
 bool lock_queue_has_key(struct request *request, struct mvcc_state *ret_state)

@@ -6,10 +6,9 @@
 #include "base/etcd_version.h"
 #include "etcdserverpb.pb-c.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 
 #include <stdio.h>
-
-enum { FIELD_ALARM = 10 }; /* of InternalRaftRequest */
 
 /* ── Status ─────────────────────────────────────────────────────────────────────────────────── */
 
@@ -135,7 +134,7 @@ static void maintenance_alarm(struct request *request, const ProtobufCMessage *m
     else if (may_crash_etcd(front_view(request->front), alarm))
         request_fail(request, ERR_NOT_CAPABLE);
     else
-        propose_request(request, FIELD_ALARM, alarm_changed);
+        propose_request(request, ENTRY_FIELD_ALARM, alarm_changed);
 }
 
 /* ── MoveLeader ─────────────────────────────────────────────────────────────────────────────── */

@@ -12,8 +12,7 @@
 #include "state/ids.h"
 #include "state/v2_tree.h"
 #include "wire/encode.h"
-
-enum { FIELD_DOWNGRADE_INFO_SET = 1302 }; /* of InternalRaftRequest */
+#include "wire/numbers.h"
 
 #define V2_KEYS_LOOKED_AT 4096
 
@@ -59,7 +58,7 @@ static void propose(struct request *request, bool enabled, struct cluster_versio
     set.enabled = enabled;
     if (enabled)
         set.ver = (char *)cluster_version_text(target, text);
-    propose_body(request, FIELD_DOWNGRADE_INFO_SET, wire_encode_arena(&set.base, &request->arena),
+    propose_body(request, ENTRY_FIELD_DOWNGRADE_INFO, wire_encode_arena(&set.base, &request->arena),
                  answer_after);
 }
 

@@ -2,9 +2,8 @@
 
 #include "index/span.h"
 #include "state/request.h"
+#include "wire/numbers.h"
 #include "wire/utf8.h"
-
-enum { FIELD_PUT = 4, FIELD_DELETE_RANGE = 5, FIELD_TXN = 6, FIELD_LEASE_REVOKE = 9 };
 
 /* Each repeat crosses the network again, and roles may never stop changing. */
 #define REPEATS_MAX 3
@@ -29,13 +28,13 @@ static void propose(struct request *request, unsigned field, struct bytes body)
     const struct auth_caller author = author_of(request);
     size_t size = state_request_size(field, body.len, id, author.name, author.revision);
     /* Only values may be larger than a key. The name of a user, for one, becomes a key. */
-    bool has_values = field == FIELD_PUT || field == FIELD_TXN;
+    bool has_values = field == ENTRY_FIELD_PUT || field == ENTRY_FIELD_TXN;
     if (size > front->config.max_request_bytes || (size > MVCC_KEY_BYTES_MAX && !has_values)) {
         request_fail(request, ERR_REQUEST_TOO_LARGE);
         return;
     }
     request->needs_room = request->proposal.needs_room;
-    if (has_values || field == FIELD_DELETE_RANGE)
+    if (has_values || field == ENTRY_FIELD_DELETE_RANGE)
         request->auth_revision = author.revision;
     uint8_t *at = front_propose(front, request, id, size, take_result);
     state_request_write(at, field, body, id, author.name, author.revision);
@@ -47,10 +46,10 @@ static const struct stale_kind {
     const ProtobufCMessageDescriptor *type;
     enum auth_rule rule;
 } stale_kinds[] = {
-    {FIELD_PUT, &etcdserverpb__put_request__descriptor, AUTH_RULE_PUT},
-    {FIELD_DELETE_RANGE, &etcdserverpb__delete_range_request__descriptor, AUTH_RULE_DELETE},
-    {FIELD_TXN, &etcdserverpb__txn_request__descriptor, AUTH_RULE_TXN},
-    {FIELD_LEASE_REVOKE, &etcdserverpb__lease_revoke_request__descriptor, AUTH_RULE_REVOKE},
+    {ENTRY_FIELD_PUT, &etcdserverpb__put_request__descriptor, AUTH_RULE_PUT},
+    {ENTRY_FIELD_DELETE_RANGE, &etcdserverpb__delete_range_request__descriptor, AUTH_RULE_DELETE},
+    {ENTRY_FIELD_TXN, &etcdserverpb__txn_request__descriptor, AUTH_RULE_TXN},
+    {ENTRY_FIELD_LEASE_REVOKE, &etcdserverpb__lease_revoke_request__descriptor, AUTH_RULE_REVOKE},
 };
 
 /* As if the client had sent the body again: its token must still be valid, too. */

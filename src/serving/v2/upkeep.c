@@ -10,11 +10,11 @@
 #include "v2/move.h"
 #include "v2/plan.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 
 #include <stdlib.h>
 
 /* Fields of InternalRaftRequest. */
-enum { FIELD_TXN = 6, FIELD_COMPACTION = 7, FIELD_LEASE_GRANT = 8, FIELD_LEASE_REVOKE = 9 };
 
 /* A look is short, as each node that it ends takes the core some microseconds. */
 #define LOOK_MS       100
@@ -72,7 +72,7 @@ static void compact(struct v2_upkeep *self, int64_t revision)
         return;
     request.revision = revision;
     arena_reset(&self->arena);
-    propose(self, FIELD_COMPACTION, wire_encode_arena(&request.base, &self->arena));
+    propose(self, ENTRY_FIELD_COMPACTION, wire_encode_arena(&request.base, &self->arena));
 }
 
 /* Each change of the API puts the key of the last one, so its version counts them. */
@@ -127,7 +127,7 @@ static err enter_dir(struct v2_upkeep *self, const struct mvcc_view *view, struc
     TRY(buf_append(&self->dir, dir));
     self->dir_is_gone = !found;
     if (!found)
-        propose(self, FIELD_TXN,
+        propose(self, ENTRY_FIELD_TXN,
                 v2_plan_leftovers(&self->arena, dir,
                                   alarms_has(front_view(self->front)->alarms, ALARM_NOSPACE, 0)));
     return OK;
@@ -156,7 +156,7 @@ static err look_at(struct v2_upkeep *self, const struct mvcc_view *view, struct 
         return OK;
     Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     revoke.id = node.lease;
-    propose(self, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena));
+    propose(self, ENTRY_FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena));
     return OK;
 }
 
@@ -224,8 +224,8 @@ static bool move_on(struct v2_upkeep *self, const struct replica_view *view)
     const struct v2_move_step *step =
         v2_move_plan(view->mvcc, (int64_t)clock_wall_ns(), &self->arena);
     for (size_t i = 0; i < step->grant_count; i++)
-        propose(self, FIELD_LEASE_GRANT, step->grants[i]);
-    propose(self, FIELD_TXN, step->txn);
+        propose(self, ENTRY_FIELD_LEASE_GRANT, step->grants[i]);
+    propose(self, ENTRY_FIELD_TXN, step->txn);
     return true;
 }
 

@@ -21,11 +21,11 @@
 #include "v2/tree.h"
 #include "v2/upkeep.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 
 #include <stdlib.h>
 
 /* Fields of InternalRaftRequest. */
-enum { FIELD_TXN = 6, FIELD_LEASE_GRANT = 8, FIELD_LEASE_REVOKE = 9 };
 /* Plans that others' writes spoil before a request is given up. */
 #define TRIES_MAX 1000
 #define TTL_MAX_S UINT64_C(9000000000)
@@ -68,7 +68,7 @@ static void propose(struct request *request, unsigned field, struct bytes body,
 
 void v2_propose_txn(struct request *request, struct bytes txn, request_reply_fn *on_reply)
 {
-    propose(request, FIELD_TXN, txn, on_reply);
+    propose(request, ENTRY_FIELD_TXN, txn, on_reply);
 }
 
 /* ── Ends ───────────────────────────────────────────────────────────────────────────────────── */
@@ -92,7 +92,7 @@ static void revoke_lease(struct v2_write *self, int64_t lease, request_reply_fn 
 {
     Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     revoke.id = lease;
-    propose(self->request, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena),
+    propose(self->request, ENTRY_FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena),
             on_reply);
 }
 
@@ -210,7 +210,7 @@ static void grant(struct v2_write *self)
     grant.ttl = ttl_s == 0 ? 1 : ttl_s < TTL_MAX_S ? (int64_t)ttl_s : (int64_t)TTL_MAX_S;
     uint64_t unique = front_next_id(self->request->front);
     grant.id = V2_LEASE_TAG << 32 | crc32c(0, bytes_of(&unique, sizeof(unique)));
-    propose(self->request, FIELD_LEASE_GRANT, wire_encode_arena(&grant.base, &self->arena),
+    propose(self->request, ENTRY_FIELD_LEASE_GRANT, wire_encode_arena(&grant.base, &self->arena),
             granted);
 }
 

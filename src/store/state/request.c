@@ -7,20 +7,10 @@
 #include "state/ids.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 enum {
-    FIELD_PUT = 4,
-    FIELD_DELETE_RANGE = 5,
-    FIELD_TXN = 6,
-    FIELD_COMPACTION = 7,
-    FIELD_LEASE_REVOKE = 9,
-    FIELD_ALARM = 10,
-    FIELD_LEASE_CHECKPOINT = 11,
-    FIELD_HEADER = 100,
-    FIELD_CLUSTER_VERSION = 1300,
-    FIELD_MEMBER_ATTRIBUTES = 1301,
-    FIELD_FOR_QUOTA = 20001, /* our own, which etcd skips; 20000 is in replica/own_history.c */
     HEADER_ID = 1,
     HEADER_USERNAME = 2,
     HEADER_AUTH_REVISION = 3,
@@ -118,7 +108,8 @@ struct bytes request_attributes(struct arena *arena, uint64_t request_id, enum r
         MEMBERSHIPPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
     set.member_id = member_id;
     set.member_attributes = &attributes;
-    return wrapped(arena, FIELD_MEMBER_ATTRIBUTES, wire_encode_arena(&set.base, arena), request_id);
+    return wrapped(arena, ENTRY_FIELD_MEMBER_ATTRIBUTES, wire_encode_arena(&set.base, arena),
+                   request_id);
 }
 
 struct bytes request_cluster_version(struct arena *arena, uint64_t request_id,
@@ -131,9 +122,9 @@ struct bytes request_cluster_version(struct arena *arena, uint64_t request_id,
         return v2_put(arena, request_id, arena_copy_str(arena, BYTES_LIT("/0/version")), value);
     Membershippb__ClusterVersionSetRequest set = MEMBERSHIPPB__CLUSTER_VERSION_SET_REQUEST__INIT;
     set.ver = value;
-    return wrapped_as(arena, FIELD_CLUSTER_VERSION, wire_encode_arena(&set.base, arena), request_id,
-                      form == REQUEST_FORM_END_OF_V2 ? AUTH_CALLER_SERVER
-                                                     : (struct auth_caller){0});
+    return wrapped_as(
+        arena, ENTRY_FIELD_CLUSTER_VERSION, wire_encode_arena(&set.base, arena), request_id,
+        form == REQUEST_FORM_END_OF_V2 ? AUTH_CALLER_SERVER : (struct auth_caller){0});
 }
 
 struct bytes request_alarm(struct arena *arena, uint64_t request_id, uint64_t member_id,
@@ -144,27 +135,27 @@ struct bytes request_alarm(struct arena *arena, uint64_t request_id, uint64_t me
                          : ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
     alarm.memberid = member_id;
     alarm.alarm = (Etcdserverpb__AlarmType)type;
-    return wrapped(arena, FIELD_ALARM, wire_encode_arena(&alarm.base, arena), request_id);
+    return wrapped(arena, ENTRY_FIELD_ALARM, wire_encode_arena(&alarm.base, arena), request_id);
 }
 
 struct bytes request_quota_alarm(struct arena *arena, uint64_t request_id, uint64_t member_id)
 {
     struct bytes alarm = request_alarm(arena, request_id, member_id, ALARM_NOSPACE, true);
-    size_t len = alarm.len + wire_varint_field_size(FIELD_FOR_QUOTA, 1);
+    size_t len = alarm.len + wire_varint_field_size(ENTRY_FIELD_FOR_QUOTA, 1);
     uint8_t *data = arena_alloc_bytes(arena, len);
     memcpy(data, alarm.data, alarm.len);
-    (void)wire_put_varint_field(data + alarm.len, FIELD_FOR_QUOTA, 1);
+    (void)wire_put_varint_field(data + alarm.len, ENTRY_FIELD_FOR_QUOTA, 1);
     return bytes_of(data, len);
 }
 
 bool request_is_quota_alarm(struct bytes request)
 {
-    return wire_field_find(request, FIELD_FOR_QUOTA, WIRE_VARINT).value != 0;
+    return wire_field_find(request, ENTRY_FIELD_FOR_QUOTA, WIRE_VARINT).value != 0;
 }
 
 bool request_raises_no_space(struct bytes request, uint64_t member_id)
 {
-    struct bytes alarm = wire_field_find(request, FIELD_ALARM, WIRE_BYTES).bytes;
+    struct bytes alarm = wire_field_find(request, ENTRY_FIELD_ALARM, WIRE_BYTES).bytes;
     return wire_field_find(alarm, ALARM_ACTION, WIRE_VARINT).value ==
                ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
            wire_field_find(alarm, ALARM_MEMBER, WIRE_VARINT).value == member_id &&
@@ -176,8 +167,8 @@ struct bytes request_lease_revoke(struct arena *arena, uint64_t request_id, int6
 {
     Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     revoke.id = lease_id;
-    return wrapped_as(arena, FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, arena), request_id,
-                      as_root ? AUTH_CALLER_SERVER : (struct auth_caller){0});
+    return wrapped_as(arena, ENTRY_FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, arena),
+                      request_id, as_root ? AUTH_CALLER_SERVER : (struct auth_caller){0});
 }
 
 struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
@@ -195,18 +186,19 @@ struct bytes request_lease_checkpoint(struct arena *arena, uint64_t request_id,
     }
     request.n_checkpoints = count;
     request.checkpoints = list;
-    return wrapped(arena, FIELD_LEASE_CHECKPOINT, wire_encode_arena(&request.base, arena),
+    return wrapped(arena, ENTRY_FIELD_LEASE_CHECKPOINT, wire_encode_arena(&request.base, arena),
                    request_id);
 }
 
 bool request_is_lease_revoke(struct bytes data)
 {
-    return data.len && data.data[0] == (FIELD_LEASE_REVOKE << 3 | WIRE_BYTES);
+    return data.len && data.data[0] == (ENTRY_FIELD_LEASE_REVOKE << 3 | WIRE_BYTES);
 }
 
 bool request_changes_keys_or_leases(struct bytes data)
 {
-    return data.len && data.data[0] >> 3 >= FIELD_PUT && data.data[0] >> 3 <= FIELD_LEASE_REVOKE;
+    return data.len && data.data[0] >> 3 >= ENTRY_FIELD_PUT &&
+           data.data[0] >> 3 <= ENTRY_FIELD_LEASE_REVOKE;
 }
 
 /* Encoders write fields in ascending order, so the search ends at the first larger number. */
@@ -231,12 +223,12 @@ static uint64_t leading_number(struct bytes message, uint32_t number)
 
 uint64_t request_header_id(struct bytes data)
 {
-    return leading_number(first_field(data, FIELD_HEADER), HEADER_ID);
+    return leading_number(first_field(data, ENTRY_FIELD_HEADER), HEADER_ID);
 }
 
 int64_t request_revoked_lease(struct bytes data)
 {
-    return (int64_t)leading_number(first_field(data, FIELD_LEASE_REVOKE), REVOKE_ID);
+    return (int64_t)leading_number(first_field(data, ENTRY_FIELD_LEASE_REVOKE), REVOKE_ID);
 }
 
 struct bytes request_first_key(struct bytes data)
@@ -245,9 +237,9 @@ struct bytes request_first_key(struct bytes data)
     struct wire_field body;
     if (!wire_field_iter_next(&iter, &body) || body.type != WIRE_BYTES)
         return BYTES_NONE;
-    if (body.number == FIELD_PUT || body.number == FIELD_DELETE_RANGE)
+    if (body.number == ENTRY_FIELD_PUT || body.number == ENTRY_FIELD_DELETE_RANGE)
         return first_field(body.bytes, WRITE_KEY);
-    if (body.number == FIELD_TXN)
+    if (body.number == ENTRY_FIELD_TXN)
         return first_field(first_field(body.bytes, TXN_COMPARE), COMPARE_KEY);
     return BYTES_NONE;
 }
@@ -256,7 +248,8 @@ struct bytes request_compaction(struct arena *arena, uint64_t request_id, int64_
 {
     Etcdserverpb__CompactionRequest request = ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     request.revision = revision;
-    return wrapped(arena, FIELD_COMPACTION, wire_encode_arena(&request.base, arena), request_id);
+    return wrapped(arena, ENTRY_FIELD_COMPACTION, wire_encode_arena(&request.base, arena),
+                   request_id);
 }
 
 err state_request_canonical(unsigned field, struct bytes raw, struct arena *arena,
@@ -284,20 +277,21 @@ size_t state_request_size(unsigned field, size_t body_len, uint64_t request_id,
                           struct bytes username, uint64_t auth_revision)
 {
     return wire_message_field_size(field, body_len) +
-           wire_message_field_size(FIELD_HEADER, header_size(request_id, username, auth_revision));
+           wire_message_field_size(ENTRY_FIELD_HEADER,
+                                   header_size(request_id, username, auth_revision));
 }
 
 void state_request_write(uint8_t *out, unsigned field, struct bytes body, uint64_t request_id,
                          struct bytes username, uint64_t auth_revision)
 {
     uint8_t *at = out;
-    if (field < FIELD_HEADER)
+    if (field < ENTRY_FIELD_HEADER)
         at = wire_put_message_field(at, field, body);
-    at = wire_put_prefix(at, FIELD_HEADER, header_size(request_id, username, auth_revision));
+    at = wire_put_prefix(at, ENTRY_FIELD_HEADER, header_size(request_id, username, auth_revision));
     at = wire_put_varint_field(at, HEADER_ID, request_id);
     at = wire_put_bytes_field(at, HEADER_USERNAME, username);
     at = wire_put_varint_field(at, HEADER_AUTH_REVISION, auth_revision);
-    if (field > FIELD_HEADER)
+    if (field > ENTRY_FIELD_HEADER)
         at = wire_put_message_field(at, field, body);
     CHECK((size_t)(at - out) ==
           state_request_size(field, body.len, request_id, username, auth_revision));

@@ -17,13 +17,12 @@
 #include "state/v2_tree.h"
 #include "v2/move.h"
 #include "wal/snap_file.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <dirent.h>
 #include <inttypes.h>
 
-#define FIRST_CLUSTER_FIELD    1300 /* of InternalRaftRequest: version, attributes, downgrade */
-#define LEASE_CHECKPOINT_FIELD 11
 /* A running member may remove or extend a file while it is read. */
 #define READ_TRIES 20
 
@@ -118,7 +117,7 @@ static bool concerns_versions_or_v2(struct bytes entry)
     struct wire_field_iter iter = wire_field_iter_of(entry);
     struct wire_field field;
     while (wire_field_iter_next(&iter, &field))
-        if (field.number >= FIRST_CLUSTER_FIELD)
+        if (field.number >= ENTRY_FIELD_CLUSTER_VERSION) /* or attributes, or a downgrade */
             return true;
     const struct bytes v2_key = BYTES_LIT("\0v2"), version = BYTES_LIT("/0/version");
     return entry.data && (memmem(entry.data, entry.len, v2_key.data, v2_key.len) ||
@@ -130,7 +129,7 @@ static bool may_crash_3_3(const struct raft_entry *entry)
     struct wire_field_iter iter = wire_field_iter_of(entry->data);
     struct wire_field first;
     return entry->type != RAFT_ENTRY_NORMAL ||
-           (wire_field_iter_next(&iter, &first) && first.number == LEASE_CHECKPOINT_FIELD);
+           (wire_field_iter_next(&iter, &first) && first.number == ENTRY_FIELD_LEASE_CHECKPOINT);
 }
 
 /* Entries that are not known to be committed stay in the log for etcd. One of them must not raise
