@@ -43,7 +43,8 @@ export class Panel {
       failure = error;
     }
     if (turn !== this.#turn) return;
-    if (failure || this.kind === LIVE) this.#dueAt = performance.now() + Math.min(REST_FACTOR * took, REST_MS_MAX);
+    const restMs = failure?.restMs || Math.min(REST_FACTOR * took, REST_MS_MAX);
+    if (failure || this.kind === LIVE) this.#dueAt = performance.now() + restMs;
     const problem = failure && html("p", {class: "notice bad", role: "alert"}, failure.message);
     // What was last heard stays while the member is silent. After a refusal, it may no longer be seen.
     if (failure?.isSilence && this.askedAt !== undefined && this.kind !== TIMELESS) return;

@@ -1,6 +1,7 @@
 // Talking to the member (status_page.h), as the signed-in user.
 
 const TIMEOUT_MS = 10000;
+const REFUSED_REST_MS = 10000; // each refusal is a record in the audit log
 const SLOW_TIMEOUT_MS = 60000; // for questions that walk the store
 
 let token = ""; // kept in memory only
@@ -18,6 +19,7 @@ export class Failure extends Error {
     super(body.message.replace(/rpc error: code = \w+ desc = |etcdserver: |mvcc: /g, "").replace(/^./, first => first.toUpperCase()));
     this.status = status;
     this.isSilence = status === 0 || status === 502;
+    this.restMs = status === 403 ? REFUSED_REST_MS : 0; // before the question is repeated
     this.hasLeader = body.has_leader;
   }
 }

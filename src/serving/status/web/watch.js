@@ -65,7 +65,7 @@ export class Watch {
   #changes = []; #gaps = []; #total = 0;
   #start; // the first revision of the list; undefined: the present one
   #next = new Map(); // for each range, the first revision that it has not yet brought
-  #run; #polledAt;
+  #run; #polledAt; #dueAt = 0;
 
   constructor(subject, ranges, signal) {
     const start = numberIn(currentRoute().parameters.watch);
@@ -78,7 +78,7 @@ export class Watch {
   update(report) {
     const mayBeLost = this.#run !== runOf(report) || performance.now() - this.#polledAt > SILENCE_MS;
     [this.#run, this.#polledAt] = [runOf(report), performance.now()];
-    if (this.#isWanted && (!this.#running || mayBeLost)) this.#follow();
+    if (this.#isWanted && (this.#running ? mayBeLost : performance.now() >= this.#dueAt)) this.#follow();
   }
 
   #draw() {
@@ -123,7 +123,7 @@ export class Watch {
       this.#next.set(range.id, kept);
       return false;
     }
-    if (answer.canceled) throw new Failure(400, {message: answer.cancel_reason ?? "The member has ended it"});
+    if (answer.canceled) throw new Failure(403, {message: answer.cancel_reason ?? "The member has ended it"});
     if (answer.created && next > revision + 1n) {
       throw new Failure(400, {message: `This member is at revision ${revision}, and the watch at ${next - 1n}. After a restore, choose Clear`});
     }
@@ -162,7 +162,7 @@ export class Watch {
       if (error instanceof Flood) return this.#stop("Too much changes here to follow. Choose Clear, or a longer prefix.");
       if (!(error instanceof Failure)) reportError(error);
       own.abort();
-      this.#running = undefined;
+      [this.#running, this.#dueAt] = [undefined, performance.now() + (error.restMs ?? 0)];
       this.#status = `Interrupted. ${error.isSilence ? "There is no connection" : error.message}. The watch resumes by itself.`;
       this.#draw();
     }
