@@ -97,7 +97,7 @@ static void on_request(void *ctx, struct http_exchange *exchange, struct bytes b
     if (!member)
         dashboard_offer_members(exchange, 404,
                                 "This address is not one of the dashboard's endpoints",
-                                self->members, NULL);
+                                self->members, false);
     /* The page itself holds no data, and a terminal in a browser may link to it. */
     else if (!is_the_pages_own(http_exchange_method(exchange), target) ||
              (target.len && is_from_another_site(exchange)))

@@ -36,11 +36,10 @@ bool dashboard_member_log_in(struct dashboard_member *self, struct arena *arena)
 /* Answers the exchange with the member's /status/TARGET. */
 void dashboard_relay_start(struct client_pages *pages, struct dashboard_member *member,
                            struct http_exchange *exchange, struct bytes target, struct bytes body);
-/* Answers with a page of its own that says what has failed, and links to the endpoints. `failed` is
- * left out of those; NULL: none is. */
+/* Answers with a page of its own that says what has failed, and links to the endpoints.
+ * `skips_first`: it is the one that has failed. */
 void dashboard_offer_members(struct http_exchange *exchange, unsigned status, const char *failure,
-                             const struct dashboard_member *any,
-                             const struct dashboard_member *failed);
+                             const struct dashboard_member *first, bool skips_first);
 /* For the last event of every exchange. */
 void dashboard_relay_closed(struct http_exchange *exchange);
 /* Answers with an error in the form that the page shows. */

@@ -74,8 +74,7 @@ static void put_escaped(struct buf *out, const char *before, const char *text)
 }
 
 void dashboard_offer_members(struct http_exchange *exchange, unsigned status, const char *failure,
-                             const struct dashboard_member *any,
-                             const struct dashboard_member *failed)
+                             const struct dashboard_member *first, bool skips_first)
 {
     AUTO(buf_done) struct buf page = {0};
     put_escaped(&page,
@@ -84,7 +83,7 @@ void dashboard_offer_members(struct http_exchange *exchange, unsigned status, co
                 "<meta name=\"viewport\" content=\"width=device-width\">\n"
                 "<h1>No answer</h1><p>",
                 failure);
-    put_escaped(&page, failed ? ". <a href=\"\">Try again</a>." : ".", "");
+    put_escaped(&page, skips_first ? ". <a href=\"\">Try again</a>." : ".", "");
     put_escaped(
         &page,
         "\n<p>The dashboard shows the members that etcdctl's <code>--endpoints</code> names.", "");
@@ -92,16 +91,16 @@ void dashboard_offer_members(struct http_exchange *exchange, unsigned status, co
     struct bytes rest = bytes_skip(http_target_path(http_exchange_target(exchange)), 1);
     (void)http_list_take(&rest, '/');
     bool has_folder = rest.len && memchr(rest.data, '/', rest.len);
-    const struct dashboard_member *other = any;
+    const struct dashboard_member *other = first;
     do {
-        if (other != failed) {
+        if (other != first || !skips_first) {
             put_escaped(&page, has_folder ? "\n<p><a href=\"../" : "\n<p><a href=\"./",
                         other->authority);
             put_escaped(&page, "/\">", other->authority);
             put_escaped(&page, "</a>", "");
         }
         other = other->next;
-    } while (other != any);
+    } while (other != first);
     begin_answer(exchange, status, BYTES_LIT("text/html; charset=utf-8"), BYTES_NONE);
     http_response_body(exchange, buf_bytes(&page));
     http_response_end(exchange);
@@ -211,7 +210,7 @@ static void on_fetched(void *ctx, err result, const struct client_page *page)
         const char *failure = arena_printf(&self->arena, "No answer from %s: %s",
                                            self->member->authority, page->failure);
         if (self->is_document)
-            dashboard_offer_members(exchange, 502, failure, self->member, self->member);
+            dashboard_offer_members(exchange, 502, failure, self->member, true);
         else
             dashboard_refuse(exchange, 502, failure);
     } else if (blames_token(self, page->status)) {
