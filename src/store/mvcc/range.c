@@ -245,12 +245,33 @@ static void range_walked(struct mvcc_range *self)
         self->phase = self->counting == COUNT_ROWS ? RANGE_ROWS : RANGE_ENDED;
 }
 
+/* True if the walk goes on only to count. */
+static bool range_only_counts(const struct mvcc_range *self)
+{
+    return self->counting == COUNT_WALKED && (self->options.count_only || self->more);
+}
+
+/* A revision such that each live key that was created before it existed at the walk's seq. It is
+ * that of the change at seq, which may be in the middle of a transaction. 0: that change is gone.
+ */
+static err range_read_revision(struct mvcc_range *self, const struct mvcc_view *view,
+                               int64_t *ret_revision)
+{
+    struct revlog_row row = {0};
+    err e = self->seq ? revlog_row(view->log, self->seq, &row, &self->fault) : OK;
+    if (e.code && !err_is(e, ERR_NOT_FOUND))
+        return e;
+    *ret_revision = row.main;
+    return OK;
+}
+
 static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, unsigned *budget,
                       bool *ret_item)
 {
     range_place(self, view);
     *ret_item = false;
     bool sorts = range_is_sorted(self) && !self->options.count_only;
+    int64_t counted_below = -1; /* not read yet */
     while (*budget > 0) {
         if (range_has_enough(self) || mvcc_range_is_past(self, &self->at)) {
             range_walked(self);
@@ -265,6 +286,14 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
         struct mvcc_state state;
         bool found;
         mvcc_cursor_head(&self->at, &head);
+        if (counted_below < 0 && head.seq > self->seq && range_only_counts(self))
+            TRY(range_read_revision(self, view, &counted_below));
+        if (mvcc_head_is_live(&head) && head.create < counted_below) {
+            budget_spend(budget, 1);
+            self->count++;
+            range_step(self);
+            continue;
+        }
         budget_spend(budget, head.seq <= self->seq ? 1 : RANGE_BACK_COST);
         TRY(mvcc_view_resolve(view, &head, self->seq, &state, &found, &self->fault));
         if (found) {

@@ -3,6 +3,7 @@ foreach name : [
   'cost_test',
   'damage_test',
   'hash_base_test',
+  'long_walk_test',
   'store_mass_test',
   'store_model_test',
   'store_space_test',
