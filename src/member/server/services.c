@@ -25,6 +25,7 @@ void member_services_register(const struct config *config)
     services_register(&snapshot_workers_service);
     services_register(&v2_keys_service);
     services_register(&v2_auth_service);
+    services_register(&v2_feed_service);
     services_register(&v2_parking_service);
     services_register(&v2_upkeep_service);
     services_register(&v2_members_service);

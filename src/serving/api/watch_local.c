@@ -7,39 +7,27 @@
 
 #define READ_BUDGET 4096
 
-struct watch_local {
+struct watch_follower {
     struct watch_owner owner; /* first */
-    struct request_wait wait;
-    struct request *request;
-    watch_local_fn *told;
+    const struct watch_follower_ops *ops;
+    void *ctx;
 };
 
-static void local_free(struct watch_local *self)
+void watch_follower_free(struct watch_follower *self)
 {
-    struct request *request = self->request;
-    request->wait = NULL;
-    watch_owner_done(&self->owner, watch_front_of(request->front));
+    watch_owner_done(&self->owner, self->owner.watch);
     free(self);
 }
 
-static void local_cancel(struct request_wait *wait)
+static void follower_end(struct watch_follower *self, err why)
 {
-    local_free(LIST_ENTRY(wait, struct watch_local, wait));
+    (void)self->ops->told(self->ctx, NULL, why);
 }
 
-static void local_end(struct watch_local *self, err why)
+static bool follower_deliver(void *owner, const struct watch_delivery *delivery)
 {
-    struct request *request = self->request;
-    watch_local_fn *told = self->told;
-    local_free(self);
-    (void)told(request, NULL, why);
-}
-
-static bool local_deliver(void *owner, const struct watch_delivery *delivery)
-{
-    struct watch_local *self = owner;
-    struct request *request = self->request;
-    const struct mvcc_view *view = front_view(request->front)->mvcc;
+    struct watch_follower *self = owner;
+    const struct mvcc_view *view = front_view(self->owner.watch->front)->mvcc;
     struct watch_reader reader = delivery->reader;
     while (reader.next <= reader.last) {
         unsigned budget = READ_BUDGET;
@@ -47,56 +35,55 @@ static bool local_deliver(void *owner, const struct watch_delivery *delivery)
         bool found;
         err e = watch_reader_next(&reader, view, &budget, &event, &found);
         if (e.code) {
-            local_end(self, e);
+            follower_end(self, e);
             return true;
         }
-        if (found && !self->told(request, &event, OK)) {
-            local_free(self);
+        if (found && !self->ops->told(self->ctx, &event, OK))
             return true;
-        }
     }
+    if (self->ops->delivered)
+        self->ops->delivered(self->ctx);
     return true;
 }
 
-static bool local_compacted(void *owner, int64_t watch_id, int64_t compact_revision)
+static bool follower_compacted(void *owner, int64_t watch_id, int64_t compact_revision)
 {
     (void)watch_id;
     (void)compact_revision;
-    local_end(owner, ERR_COMPACTED);
+    follower_end(owner, ERR_COMPACTED);
     return true;
 }
 
-static void local_progress(void *owner, int64_t watch_id, int64_t revision)
+static void follower_progress(void *owner, int64_t watch_id, int64_t revision)
 {
     (void)owner;
     (void)watch_id;
     (void)revision;
 }
 
-static void local_lost(struct watch_owner *owner, err why, bool was_behind)
+static void follower_lost(struct watch_owner *owner, err why, bool was_behind)
 {
     (void)was_behind;
-    local_end((struct watch_local *)owner, err_is(why, ERR_CORRUPT) ? why : ERR_UNHEALTHY);
+    follower_end((struct watch_follower *)owner, err_is(why, ERR_CORRUPT) ? why : ERR_UNHEALTHY);
 }
 
-static const struct watch_ops local_ops = {local_deliver, local_compacted, local_progress};
+static const struct watch_ops follower_ops = {follower_deliver, follower_compacted,
+                                              follower_progress};
 
-err watch_local_start(struct request *request, const struct watch_local_spec *spec,
-                      watch_local_fn *told)
+err watch_follower_new(const struct request *request, const struct watch_local_spec *spec,
+                       const struct watch_follower_ops *ops, void *ctx,
+                       struct watch_follower **ret_follower)
 {
     struct watch_front *watch = watch_front_of(request->front);
-    CHECK(!request->wait);
-    struct watch_local *self = calloc(1, sizeof(*self));
+    struct watch_follower *self = calloc(1, sizeof(*self));
     CHECK(self);
-    self->request = request;
-    self->told = told;
+    self->ops = ops;
+    self->ctx = ctx;
     self->owner.request = request;
-    self->owner.ops = &local_ops;
-    self->owner.lost = local_lost;
+    self->owner.ops = &follower_ops;
+    self->owner.lost = follower_lost;
     self->owner.outlasts_stall = spec->outlasts_stall;
     watch_owner_init(&self->owner, watch);
-    self->wait.cancel = local_cancel;
-    request->wait = &self->wait;
     const struct watch_spec watcher = {.key = spec->key,
                                        .range_end = spec->range_end,
                                        .start_revision = spec->revision,
@@ -105,7 +92,69 @@ err watch_local_start(struct request *request, const struct watch_local_spec *sp
     err e = watch_create(watch->hub, self->owner.stream, &watcher, front_view(request->front)->mvcc,
                          &id);
     if (e.code)
-        local_free(self);
+        watch_follower_free(self);
+    else
+        *ret_follower = self;
     watch_front_wake(watch);
+    return e;
+}
+
+void watch_follower_rename(struct watch_follower *self, const struct request *request)
+{
+    self->owner.request = request;
+}
+
+bool watch_follower_is_behind(const struct watch_follower *self)
+{
+    return !self->owner.stream || watch_stream_is_behind(self->owner.stream);
+}
+
+/* ── Of one request ─────────────────────────────────────────────────────────────────────────── */
+
+struct watch_local {
+    struct request_wait wait;
+    struct watch_follower *follower;
+    struct request *request;
+    watch_local_fn *told;
+};
+
+static void local_free(struct watch_local *self)
+{
+    self->request->wait = NULL;
+    watch_follower_free(self->follower);
+    free(self);
+}
+
+static void local_cancel(struct request_wait *wait)
+{
+    local_free(LIST_ENTRY(wait, struct watch_local, wait));
+}
+
+static bool local_told(void *ctx, const struct watch_event *event, err why)
+{
+    struct watch_local *self = ctx;
+    struct request *request = self->request;
+    watch_local_fn *told = self->told;
+    if (event && told(request, event, OK))
+        return true;
+    local_free(self);
+    if (!event)
+        (void)told(request, NULL, why);
+    return false;
+}
+
+err watch_local_start(struct request *request, const struct watch_local_spec *spec,
+                      watch_local_fn *told)
+{
+    static const struct watch_follower_ops ops = {.told = local_told};
+    CHECK(!request->wait);
+    struct watch_local *self = malloc(sizeof(*self));
+    CHECK(self);
+    *self = (struct watch_local){.wait = {local_cancel}, .request = request, .told = told};
+    err e = watch_follower_new(request, spec, &ops, self, &self->follower);
+    if (e.code)
+        free(self);
+    else
+        request->wait = &self->wait;
     return e;
 }

@@ -1,4 +1,4 @@
-/* Lets a request wait for changes of keys, as locks, elections and v2 waits do.
+/* Lets a request wait for changes of keys, as locks and elections do.
  *
  *     watch_local_start ──> told(event) ─┬─ returns true ──> told(next event) …
  *                                        └─ returns false ─> the watch is freed
@@ -10,8 +10,6 @@
 
 #include "front/service.h"
 #include "watch/watch.h"
-
-struct watch_local;
 
 struct watch_local_spec {
     struct bytes key, range_end; /* as in a request */
@@ -28,3 +26,25 @@ typedef bool watch_local_fn(struct request *request, const struct watch_event *e
 /* Fails: as watch_create. */
 MUST err watch_local_start(struct request *request, const struct watch_local_spec *spec,
                            watch_local_fn *told);
+
+/* The same watch for an owner that is not one request, so that many requests can share it. */
+struct watch_follower;
+
+/* Each of these functions may free the follower. */
+struct watch_follower_ops {
+    /* Returns false if it has freed the follower. It must do so if event is NULL, as for
+     * watch_local_fn. */
+    bool (*told)(void *ctx, const struct watch_event *event, err why);
+    /* Follows the last event of one or more whole revisions. May be NULL. */
+    void (*delivered)(void *ctx);
+};
+
+/* `request` names the follower in reports, and must last until it is freed or renamed.
+ * Fails: as watch_create. */
+MUST err watch_follower_new(const struct request *request, const struct watch_local_spec *spec,
+                            const struct watch_follower_ops *ops, void *ctx,
+                            struct watch_follower **ret_follower);
+void watch_follower_free(struct watch_follower *self);
+void watch_follower_rename(struct watch_follower *self, const struct request *request);
+/* Whether it has still to read the history. */
+bool watch_follower_is_behind(const struct watch_follower *self);

@@ -3,6 +3,7 @@ v2_deps = [api_dep, peer_dep]
 v2_src = files(
   'account_plan.c',
   'auth.c',
+  'feed.c',
   'guard.c',
   'home.c',
   'json.c',

@@ -26,6 +26,7 @@
 /* /v2/keys and /v2/auth, which exist while pages_serve_v2 says so, and the work behind them. */
 extern const struct service v2_keys_service;
 extern const struct service v2_auth_service;
+extern const struct service v2_feed_service;
 extern const struct service v2_parking_service;
 extern const struct service v2_upkeep_service;
 /* /v2/members, /v2/machines and /v2/stats, which always exist. */

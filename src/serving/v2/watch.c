@@ -5,10 +5,9 @@
  * A wait begins in the history of etcd's tree if its index lies there, and goes on in the store. */
 #include "v2/v2_internal.h"
 
-#include "api/watch_local.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "state/v2_account.h"
+#include "v2/feed.h"
 #include "v2/parking.h"
 #include "v2/tree.h"
 
@@ -22,9 +21,7 @@ struct v2_wait {
     struct v2_params params; /* its bytes are the request's */
     int64_t begin;           /* the newest index when it began */
     int64_t begin_revision;
-    int64_t next;   /* the first index that it has not looked at, until it follows the store */
-    int64_t base;   /* of indices (home.h) */
-    int64_t change; /* the last revision that was a change of the API */
+    int64_t next; /* the first index that it has not looked at, until it follows the store */
     struct arena scratch;
 };
 
@@ -34,13 +31,6 @@ static void wait_release(struct request *request)
     v2_count(V2_WATCHERS, -1);
     arena_done(&self->scratch);
     free(self);
-}
-
-/* Is one path the other, or above it? */
-static bool is_above(struct bytes above, struct bytes path)
-{
-    return above.len == 1 || (bytes_has_prefix(path, above) &&
-                              (path.len == above.len || path.data[above.len] == '/'));
 }
 
 static bool has_hidden(struct bytes path)
@@ -59,41 +49,13 @@ static bool is_told(const struct v2_wait *self, const struct v2_event *event)
     if (bytes_equal(watched, path))
         return true;
     /* What is hidden is found in the history, and not told when it happens: so it is in etcd. */
-    if (is_above(watched, path))
+    if (v2_path_is_above(watched, path))
         return self->params.recursive &&
                (event->node.modified <= self->begin ||
                 !has_hidden(bytes_skip(path, watched.len == 1 ? 0 : watched.len)));
     /* A directory has gone, and with it what is watched. */
     bool goes = event->action == V2_DELETE || event->action == V2_EXPIRE;
-    return goes && is_above(path, watched);
-}
-
-/* The event of a change that the store tells of; false: none, or none that can be read. */
-static bool event_of(struct v2_wait *self, const struct watch_event *change,
-                     struct v2_event *ret_event)
-{
-    struct mvcc_kv kv;
-    struct bytes path;
-    if (mvcc_kv_decode(change->kv, &kv).code ||
-        bytes_has_prefix(kv.key, BYTES_LIT(V2_ACCOUNT_PREFIX)))
-        return false;
-    if (!v2_path_of(&self->scratch, kv.key, &path)) {
-        if (change->is_delete)
-            return false; /* by a client of etcd 3, and the nodes with it: they are told */
-        self->change = change->revision;
-        return err_ok(v2_event_decode(kv.value, self->base + change->revision, ret_event));
-    }
-    if (!change->is_delete || change->revision == self->change)
-        return false;
-    *ret_event = (struct v2_event){.action = V2_EXPIRE, .path = path};
-    if (change->before.len &&
-        err_ok(v2_node_of_kv(change->before, self->base, &ret_event->before))) {
-        ret_event->has_before = true;
-        ret_event->node.dir = ret_event->before.dir;
-        ret_event->node.created = v2_node_created(&ret_event->before);
-    }
-    ret_event->node.modified = self->base + change->revision;
-    return true;
+    return goes && v2_path_is_above(path, watched);
 }
 
 /* False if the wait has ended. */
@@ -124,16 +86,12 @@ static bool offer(struct request *request, const struct v2_event *event)
     return false;
 }
 
-static bool told(struct request *request, const struct watch_event *change, err why)
+static bool told(struct request *request, const struct v2_event *event)
 {
-    struct v2_wait *self = request->data;
-    if (!change) {
-        http_exchange_abort(request->exchange);
-        return false;
-    }
-    struct v2_event event;
-    arena_reset(&self->scratch);
-    return !event_of(self, change, &event) || offer(request, &event);
+    if (event)
+        return offer(request, event);
+    http_exchange_abort(request->exchange);
+    return false;
 }
 
 /* What a view still knows of the past. */
@@ -167,15 +125,12 @@ static err past_read(const struct replica_view *view, struct past *ret_past)
 static err follow_store(struct request *request, const struct past *past)
 {
     struct v2_wait *self = request->data;
-    struct bytes log = v2_key(&request->arena, BYTES_LIT("/"));
     int64_t revision = self->next - past->tree_end;
-    const struct watch_local_spec spec = {
-        .key = log,
-        .range_end = v2_key_end(&request->arena, log),
-        .revision = revision > past->moved_at ? revision : past->moved_at + 1,
-        .flags = WATCH_PREV_KV};
-    self->base = past->tree_end;
-    return watch_local_start(request, &spec, told);
+    const struct v2_feed_spec spec = {.path = self->params.path,
+                                      .base = past->tree_end,
+                                      .revision = revision > past->moved_at ? revision
+                                                                            : past->moved_at + 1};
+    return v2_feed_join(request, &spec, told);
 }
 
 static bool follow_tree(struct request *request)
@@ -185,7 +140,7 @@ static bool follow_tree(struct request *request)
     struct past past;
     struct v2_tree_event found;
     if (past_read(view, &past).code || self->next <= past.cleared)
-        return told(request, NULL, ERR_COMPACTED);
+        return told(request, NULL);
     for (unsigned count = 0;
          self->next <= past.tree_end && v2_history_next(view->mvcc, (uint64_t)self->next, &found);
          count++) {

@@ -5,6 +5,7 @@ process_tests += [
     '3'], {'fronts': 0}],
   ['v2-busy-member', 'ordinary', [files('busy_member_test.py'), etcd_exe, etcdctl_exe, '6'], {'fronts': 32}],
   ['v2-forms', 'ordinary', [files('forms_test.py'), etcd_exe]],
+  ['v2-many-waits', 'ordinary', [files('many_waits_test.py'), etcd_exe]],
   ['v2-members', 'ordinary', [files('members_test.py'), etcd_exe]],
   ['v2-plain-output', 'ordinary', [files('plain_output_test.py'), etcd_exe, etcdctl_exe]],
   ['v2-upkeep', 'ordinary', [files('upkeep_test.py'), etcd_exe, etcdctl_exe]],
