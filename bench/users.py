@@ -1,4 +1,5 @@
 """Authentication: what a token adds to a request, and what logins do to other clients."""
+import json
 import statistics
 from concurrent.futures import ThreadPoolExecutor
 
@@ -9,7 +10,7 @@ ROWS = [
     Row("users_put_extra", "… more than without authentication", "%", limit=5),
     Row("users_range_cpu", "… CPU a Range", "µs", ratio=1 / 4),
     Row("users_range_extra", "… more than without authentication", "%", limit=5),
-    Row("logins_rate", "Logins at bcrypt cost 10", "/s", ratio=1, more_is_better=True),
+    Row("logins_rate", "Logins with a wrong password, at bcrypt cost 10", "/s", ratio=1, more_is_better=True),
     Row("logins_range", "… a thousand at once: p99 of a client that reads", "µs"),
     Row("logins_range_extra", "… more than without them", "%", limit=10),
     Row("logins_mixed", "… p99 of a client that reads and writes", "µs"),
@@ -62,11 +63,22 @@ def group_users(binary: str, bench: Bench, quick: bool) -> Figures:
     return figures
 
 
+def refusals_per_second(bench: Bench, members: list[Member], users: str) -> float:
+    """The load generator counts each refusal as an error, during a warm-up too."""
+    load = bench.begin(members, kind="login", users=users, connections=8, streams=1, warm_up=0)
+    output, errors = load.process.communicate(timeout=600)
+    assert "authentication failed" in errors, errors
+    report = json.loads(output)
+    assert report["requests"] == 0, "a wrong password was accepted"
+    return float(report["errors"] / report["seconds"])
+
+
 def beside_logins(binary: str, bench: Bench, kind: str) -> Figures:
     with Cluster(binary, 1) as cluster:
         members = cluster.members
         other, flooding = enable(members[0], 2)
-        rate = bench.run(members, kind="login", users=flooding, connections=8, streams=1)["per_second"]
+        flooding += "-wrong"  # a member remembers a successful login, and would hash the right password only once
+        rate = refusals_per_second(bench, members, flooding)
         steady = {"kind": kind, "users": other, "connections": 1, "streams": 100, "rate": 2000}
         alone = bench.run(members, **steady)["p99_us"]
         load = bench.begin(members, **steady)
