@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #define MIB ((size_t)1 << 20)
@@ -15,6 +16,7 @@
 #define SORT_BYTES_FULL        (256 * MIB)
 #define REMEMBERING_BYTES_FULL (16 * MIB)
 #define RESTING_BYTES_FULL     (256 * MIB)
+/* Under a limit, these shrink until they fit half of it. Most other bounds shrink in proportion. */
 #define ALL_BYTES_FULL                                                                   \
     (REQUEST_BYTES_FULL + WAITING_BYTES_FULL + LARGE_BYTES_FULL + ARRIVING_BYTES_FULL +  \
      BODIES_BYTES_FULL + SORT_BYTES_FULL + REMEMBERING_BYTES_FULL + RESTING_BYTES_FULL + \
@@ -24,6 +26,8 @@
 #define SPARE_BLOCK_BYTES_FULL   (8 * MIB)
 #define SPARE_REQUEST_BYTES_FULL (4 * MIB)
 #define TOKEN_CACHE_BYTES_FULL   (4 * MIB)
+#define CACHES_BYTES_FULL \
+    (SPARE_BLOCK_BYTES_FULL + SPARE_REQUEST_BYTES_FULL + TOKEN_CACHE_BYTES_FULL)
 
 #define REQUESTS_MAX   16384
 #define LEASE_ASKS_MAX 8192
@@ -41,13 +45,14 @@
 
 #define WATCHERS_BYTES_FULL    (4096 * MIB)
 #define COPIES_BYTES_FULL      (128 * MIB)
+#define STATUS_BYTES           (32 * MIB)
 #define CONN_BYTES_FULL        (64 * MIB)
 #define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
 #define REPORT_STEP_BYTES      ((size_t)32 << 10)
 /* No bound shrinks below the headers and windows of a few calls. */
 #define BOUND_BYTES_MIN ((size_t)512 << 10)
 
-/* One of `parts` equal parts of a bound, if all bounds together may take room_bytes. */
+/* One of `parts` equal parts of a bound, if ALL_BYTES_FULL shrinks to room_bytes. */
 static size_t part_of(size_t full_bytes, uint64_t room_bytes, unsigned parts)
 {
     size_t bytes = (size_t)(full_bytes * room_bytes / ALL_BYTES_FULL / parts);
@@ -67,11 +72,11 @@ static uint64_t room_in(uint64_t memory_bytes)
 }
 
 /* Watchers are many and last long, like the index's keys, and so share the index's half. */
-static size_t watchers_room_in(uint64_t memory_bytes)
+static size_t watchers_in(size_t full_bytes, uint64_t memory_bytes)
 {
     if (memory_bytes / 4 < BOUND_BYTES_MIN)
         return BOUND_BYTES_MIN;
-    return memory_bytes / 4 < WATCHERS_BYTES_FULL ? memory_bytes / 4 : WATCHERS_BYTES_FULL;
+    return MIN(memory_bytes / 4, full_bytes);
 }
 
 static size_t stalled_part_of(uint64_t memory_bytes, unsigned parts)
@@ -84,45 +89,105 @@ size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes)
     return part_of(full_bytes, room_in(memory_bytes), 1);
 }
 
+static size_t half_of(size_t full_bytes, uint64_t memory_bytes)
+{
+    return bounds_fit(full_bytes, memory_bytes) / 2;
+}
+
+static size_t waiting_bodies_in(size_t full_bytes, uint64_t memory_bytes)
+{
+    return (size_t)(room_in(memory_bytes) / 4 * 3);
+}
+
+static size_t aside_part_of(size_t full_bytes, uint64_t memory_bytes)
+{
+    return MIN(memory_bytes / ASIDE_PARTS, full_bytes);
+}
+
+static size_t large_in(size_t full_bytes, uint64_t memory_bytes)
+{
+    return MAX(bounds_fit(full_bytes, memory_bytes),
+               MIN(LARGE_BYTES_MIN, aside_part_of(full_bytes, memory_bytes) / 2));
+}
+
+static size_t aside_in(size_t full_bytes, uint64_t memory_bytes)
+{
+    return bounds_fit(full_bytes, memory_bytes) + aside_part_of(full_bytes, memory_bytes) -
+           large_in(full_bytes, memory_bytes);
+}
+
+static size_t fixed(size_t full_bytes, uint64_t memory_bytes)
+{
+    return full_bytes;
+}
+
+#define AT(field) offsetof(struct bounds, field)
+#define NOWHERE   SIZE_MAX
+
+/* Every bound on memory that no other bound includes. A test compares docs/reference/limits.md with
+ * this table. */
+static const struct {
+    const char *purpose;
+    size_t offset; /* of its size_t in struct bounds; NOWHERE if the fronts divide it */
+    size_t full_bytes;
+    size_t (*fit)(size_t full_bytes, uint64_t memory_bytes);
+} shares[] = {
+    {"requests in progress", AT(requests.max_bytes), REQUEST_BYTES_FULL, bounds_fit},
+    {"queued gRPC requests", AT(waiting.max_bytes), WAITING_BYTES_FULL, bounds_fit},
+    {"small messages that are arriving", AT(arriving.max_bytes), ARRIVING_BYTES_FULL, bounds_fit},
+    {"large messages that are arriving", AT(large.max_bytes), LARGE_BYTES_FULL, large_in},
+    {"large messages that arrive slowly", AT(large.aside_bytes_max), LARGE_BYTES_FULL, aside_in},
+    {"HTTP bodies that are arriving", AT(bodies.max_bytes), BODIES_BYTES_FULL, bounds_fit},
+    {"large HTTP bodies in progress", AT(posted.max_bytes), WAITING_BYTES_FULL, bounds_fit},
+    {"HTTP bodies that skip the queue", AT(passing_bodies.max_bytes), WAITING_BYTES_FULL, half_of},
+    {"queued HTTP bodies", AT(waiting_bodies.max_bytes), 0, waiting_bodies_in},
+    {"unsent responses", AT(unsent.max_bytes), UNSENT_BYTES_FULL, bounds_fit},
+    {"responses from a replaced store", AT(copies.max_bytes), COPIES_BYTES_FULL, bounds_fit},
+    {"sorted ranges", AT(sort_bytes), SORT_BYTES_FULL, bounds_fit},
+    {"unsorted ranges", NOWHERE, REMEMBERING_BYTES_FULL, bounds_fit},
+    {"streams and lock waiters", AT(resting.max_bytes), RESTING_BYTES_FULL, bounds_fit},
+    {"watchers", AT(watchers.max_bytes), WATCHERS_BYTES_FULL, watchers_in},
+    {"caches of the client threads", NOWHERE, FRONTS_FEW *CACHES_BYTES_FULL, bounds_fit},
+    {"responses of the status page", AT(status_bytes), STATUS_BYTES, fixed},
+};
+#define SHARE_COUNT (sizeof(shares) / sizeof(shares[0]))
+
+bool bounds_share(unsigned number, uint64_t memory_bytes, struct bound_share *ret_share)
+{
+    if (number >= SHARE_COUNT)
+        return false;
+    ret_share->purpose = shares[number].purpose;
+    ret_share->bytes = shares[number].fit(shares[number].full_bytes, memory_bytes);
+    return true;
+}
+
 void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes)
 {
     CHECK(front_count > 0);
     uint64_t room = room_in(memory_bytes);
-    size_t large_part = part_of(LARGE_BYTES_FULL, room, 1);
-    size_t aside_part = MIN(memory_bytes / ASIDE_PARTS, LARGE_BYTES_FULL);
-    size_t large_bytes = MAX(large_part, MIN(LARGE_BYTES_MIN, aside_part / 2));
+    /* These count items, or are parts of a share. */
     *self = (struct bounds){
         .front_count = front_count,
-        .requests.max_bytes = part_of(REQUEST_BYTES_FULL, room, 1),
         .small_requests.max_bytes = part_of(REQUEST_BYTES_FULL, room, 2),
         .request_items.max_bytes = REQUESTS_MAX * BOUND_ITEM_BYTES,
         .request_line.lock = PTHREAD_MUTEX_INITIALIZER,
-        .waiting.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
-        .waiting_bodies.max_bytes = (size_t)(room / 4 * 3),
         .lease_items.max_bytes = LEASE_ASKS_MAX * BOUND_ITEM_BYTES,
         .large.lock = PTHREAD_MUTEX_INITIALIZER,
-        .large.max_bytes = large_bytes,
-        .large.aside_bytes_max = large_part + aside_part - large_bytes,
-        .arriving.max_bytes = part_of(ARRIVING_BYTES_FULL, room, 1),
-        .bodies.max_bytes = part_of(BODIES_BYTES_FULL, room, 1),
-        .posted.max_bytes = part_of(WAITING_BYTES_FULL, room, 1),
-        .passing_bodies.max_bytes = part_of(WAITING_BYTES_FULL, room, 1) / 2,
-        .sort_bytes = part_of(SORT_BYTES_FULL, room, 1),
         .remembering_walks =
             (unsigned)(part_of(REMEMBERING_BYTES_FULL, room, front_count) / REMEMBERING_WALK_BYTES),
         .spare_block_bytes = kept_part_of(SPARE_BLOCK_BYTES_FULL, room, front_count),
         .spare_request_bytes = kept_part_of(SPARE_REQUEST_BYTES_FULL, room, front_count),
         .token_cache_bytes = kept_part_of(TOKEN_CACHE_BYTES_FULL, room, front_count),
-        .copies.max_bytes = part_of(COPIES_BYTES_FULL, room, 1),
         .conn_request_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .conn_unread_bytes = part_of(CONN_BYTES_FULL, room, 1),
         .socket_unsent_bytes = stalled_part_of(memory_bytes, SOCKET_UNSENT_PARTS),
         .crowded_bytes = stalled_part_of(memory_bytes, CROWDED_PARTS),
-        .resting.max_bytes = part_of(RESTING_BYTES_FULL, room, 1),
-        .watchers.max_bytes = watchers_room_in(memory_bytes),
-        .unsent.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
-        .unread.max_bytes = part_of(UNSENT_BYTES_FULL, room, 1),
     };
+    struct bound_share share;
+    for (unsigned i = 0; bounds_share(i, memory_bytes, &share); i++)
+        if (shares[i].offset != NOWHERE)
+            memcpy((char *)self + shares[i].offset, &share.bytes, sizeof(share.bytes));
+    self->unread.max_bytes = self->unsent.max_bytes;
     self->conn_request_bytes = MIN(self->conn_request_bytes, self->requests.max_bytes / 2);
     list_init(&self->request_line.fronts);
     list_init(&self->large.waiting);

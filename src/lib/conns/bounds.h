@@ -1,8 +1,9 @@
 /* Bounds on the memory and time that clients can take (docs/reference/limits.md).
  *
- * The bounds on memory hold for the process, and shrink to fit half of a container's limit. The
- * fronts count together, because one client may rightly need most of a bound at one front, and all
- * fronts feed the same core. Only caches are divided among them. Thread: any, after bounds_init. */
+ * The bounds on memory hold for the process, and shrink with a container's limit. Each stops one
+ * kind of overload; their sum (bounds_share) exceeds a small limit. The fronts count together,
+ * because one client may rightly need most of a bound at one front, and all fronts feed the same
+ * core. Only caches are divided among them. Thread: any, after bounds_init. */
 #pragma once
 
 #include "base/list.h"
@@ -92,12 +93,22 @@ struct bounds {
     struct shared_bound posted;
     /* The same for smaller bodies that have found no credit. Above this, they wait. */
     struct shared_bound passing_bodies;
+    /* What all replies of the status page may keep between two slices. */
+    size_t status_bytes;
     /* Open calls of Maintenance.Snapshot. */
     atomic_uint snapshot_count;
 };
 
 /* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */
 void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes);
+
+/* One row of the table from which bounds_init takes the bounds on memory. No two rows overlap. */
+struct bound_share {
+    const char *purpose; /* as the manual names it */
+    size_t bytes;
+};
+/* Rows are numbered from 0. Returns false after the last. */
+bool bounds_share(unsigned number, uint64_t memory_bytes, struct bound_share *ret_share);
 /* Shrinks another bound of the process in the same proportion. */
 size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes);
 

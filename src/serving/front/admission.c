@@ -1,29 +1,17 @@
-/* Admission: whether a request may be served, and the credit that bounds the memory for requests.
+/* Admission: counts the credit that bounds the memory for requests. admission_rule.h decides.
  *
  * A request holds credit (CREDIT_TAKEN) from the arrival of its message until it is answered. A
  * request that waits for its client holds none: a call whose message has not arrived, an idle
  * stream, an answer that the client does not read. So credit always comes back without any client's
  * help, and stalled clients cannot block the calls that wait for it. */
 #include "base/check.h"
+#include "front/admission_rule.h"
 #include "front/front_internal.h"
 #include "rpc/open_body.h"
 #include "rpc/websocket.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
-
-/* A small message may pass the bound on bytes, or large writes that wait at the core would hold up
- * all reads, locks and leases. For that, one request is allowed for each SMALL_SHARE_BYTES of it.
- * A decoded transaction can be many times as large as its message, and a flood of them would starve
- * larger messages. So once small messages hold half of the bound, only tiny ones pass. */
-#define SMALL_MESSAGE_BYTES 2048
-#define TINY_MESSAGE_BYTES  256
-#define SMALL_SHARE_BYTES   ((size_t)8 << 10)
-/* An HTTP body up to this size waits for credit as a call does. A tiny one never waits, because it
- * costs less than its connection, and may be an operator's question. */
-#define WAITING_BODY_BYTES ((size_t)64 << 10)
-/* It waits only if so many of its size still fit. A crowd then leaves room for smaller bodies. */
-#define BODIES_LEFT 64
 
 /* Tells the other fronts of this front's requests, and returns the bytes of all. */
 static size_t share_requests(struct front *front)
@@ -105,32 +93,29 @@ void admission_take_turns(struct front *front)
         io_loop_wake(LIST_ENTRY(first, struct front, admission.line_node)->config.loop);
 }
 
-/* A front is sure of its equal part only for a message that fits into it, together with its entry.
- * One larger write from each front would exceed the bound many times in a small container. For the
- * rest of the bound fronts take turns, because a busy one is the first to see its credit return. */
-static bool has_bytes(struct front *front, size_t message_bytes, bool has_waited)
+static struct admission_loads loads_of(struct front *front, bool has_waited)
 {
     const struct admission *self = &front->admission;
-    const struct bounds *bounds = front->config.bounds;
-    size_t all_bytes = share_requests(front), max_bytes = bounds->requests.max_bytes;
-    if ((self->request_bytes + 2 * message_bytes) * bounds->front_count < max_bytes)
-        return true;
-    const struct list *first = bounds->request_line.first;
-    return all_bytes < max_bytes && (!first || (has_waited && first == &self->line_node));
+    const struct list *first = front->config.bounds->request_line.first;
+    return (struct admission_loads){
+        .own_bytes = self->request_bytes,
+        .all_bytes = share_requests(front),
+        .item_bytes = item_load(front),
+        .small_bytes = small_load(front),
+        .is_next = !first || (has_waited && first == &self->line_node),
+    };
+}
+
+static struct admission_ask ask_of(const struct request *request)
+{
+    return (struct admission_ask){request->message_bytes, request->decoded_bytes};
 }
 
 static bool has_room(const struct request *request, bool has_waited)
 {
-    struct front *front = request->front;
-    const struct bounds *bounds = front->config.bounds;
-    size_t items = item_load(front), max_bytes = bounds->requests.max_bytes;
-    if (items >= bounds->request_items.max_bytes)
-        return false;
-    if (has_bytes(front, MAX(request->message_bytes, request->decoded_bytes), has_waited))
-        return true;
-    bool small_are_many = small_load(front) >= bounds->small_requests.max_bytes;
-    return request->message_bytes <= (small_are_many ? TINY_MESSAGE_BYTES : SMALL_MESSAGE_BYTES) &&
-           items / BOUND_ITEM_BYTES < max_bytes / SMALL_SHARE_BYTES;
+    const struct admission_loads loads = loads_of(request->front, has_waited);
+    return admission_choose(request->front->config.bounds, &loads, ask_of(request)) ==
+           ADMISSION_TAKE;
 }
 
 /* Before the member is ready calls wait, as they do with etcd, which does not accept them yet. */
@@ -151,36 +136,35 @@ bool admission_has_credit(struct request *request)
     return is_ready(request->front) && has_room(request, false);
 }
 
-/* A few bodies are served without credit, so that a gRPC import delays no modest HTTP client. Each
- * leaves room for smaller ones than itself. */
-static bool passes_without_credit(struct request *request)
+static enum admission_choice choose_for_body(const struct request *request)
 {
-    const size_t copies = 3, left = 8; /* decoded, encoded again, and as an entry */
-    struct shared_bound *bound = &request->front->config.bounds->passing_bodies;
-    size_t bytes = SMALL_SHARE_BYTES + MAX(copies * request->message_bytes, request->decoded_bytes);
-    if (bound->used_bytes + left * bytes > bound->max_bytes)
-        return false;
-    bound->used_bytes += bytes;
-    request->body_bound = bound;
-    request->body_bytes = bytes;
-    return true;
+    struct front *front = request->front;
+    const struct bounds *bounds = front->config.bounds;
+    const struct admission_loads loads = loads_of(front, false);
+    const struct admission_body_loads bodies = {bounds->passing_bodies.used_bytes,
+                                                waiting_body_load(front)};
+    return admission_choose_for_body(bounds, &loads, bodies, ask_of(request));
 }
 
 err admission_offer_body(struct request *request, struct bytes body, request_input_fn *serve)
 {
-    struct front *front = request->front;
     if (body.len <= TINY_MESSAGE_BYTES || body.len > WAITING_BODY_BYTES)
         return OK;
     request_set_credit(request, CREDIT_NONE);
     request->message_bytes = body.len;
     request->is_small = body.len <= SMALL_MESSAGE_BYTES;
-    if (has_room(request, false) || passes_without_credit(request)) {
+    enum admission_choice choice = choose_for_body(request);
+    if (choice == ADMISSION_REFUSE)
+        return ERR_REQUEST_TOO_MANY_REQUESTS;
+    if (choice == ADMISSION_PASS) {
+        request->body_bound = &request->front->config.bounds->passing_bodies;
+        request->body_bytes = admission_passing_bytes(ask_of(request));
+        request->body_bound->used_bytes += request->body_bytes;
+    }
+    if (choice != ADMISSION_DELAY) {
         request_set_credit(request, CREDIT_TAKEN);
         return OK;
     }
-    if (waiting_body_load(front) + BODIES_LEFT * body.len >
-        front->config.bounds->waiting_bodies.max_bytes)
-        return ERR_REQUEST_TOO_MANY_REQUESTS;
     request->kept = malloc(body.len);
     CHECK(request->kept);
     request->raw = bytes_of(memcpy(request->kept, body.data, body.len), body.len);
@@ -390,57 +374,4 @@ void request_forget_message(struct request *self)
     free(TAKE(self->kept));
     arena_reset(&self->arena);
     request_count_as(self, self->credit);
-}
-
-static bool utf8_plain(struct bytes text)
-{
-    for (size_t i = 0; i < text.len; i++)
-        if (text.data[i] >= 0x80)
-            return false;
-    return true;
-}
-
-bool request_requires_leader(const struct request *self)
-{
-    struct bytes wish = BYTES_NONE;
-    if (self->call)
-        wish = rpc_call_metadata(self->call, RPC_METADATA_HASLEADER);
-    else if (self->exchange)
-        wish = http_exchange_header(self->exchange, "grpc-metadata-hasleader");
-    return bytes_equal(wish, BYTES_LIT("true"));
-}
-
-void request_note_leader_wish(struct request *self)
-{
-    if (!request_requires_leader(self))
-        return;
-    self->wants_leader = true;
-    self->front->leader_wishes++;
-    services_leader_wanted(self->front);
-}
-
-bool request_awaits_first_leader(const struct request *self, const struct replica_view *view)
-{
-    const struct method *method = self->method;
-    if (view->leader_changes || !method || !request_requires_leader(self))
-        return false;
-    bool is_probe = method->rule == AUTH_RULE_OPEN && !method->logs_in;
-    return !is_probe && (!method->server_streams || view->awaits_leader);
-}
-
-bool request_lacks_leader(const struct request *self, const struct replica_view *view)
-{
-    return view->leader_id == 0 && request_requires_leader(self) &&
-           !request_awaits_first_leader(self, view);
-}
-
-err request_admissible(struct request *self, const struct replica_view *view)
-{
-    if (replica_view_awaits_promotion(view) && !(self->method && self->method->on_learner))
-        return replica_view_learner_refusal(view);
-    if (self->call && !utf8_plain(rpc_call_metadata(self->call, RPC_METADATA_CLIENT_API_VERSION)))
-        return ERR_INVALID_CLIENT_API_VERSION;
-    if (request_lacks_leader(self, view))
-        return ERR_NO_LEADER;
-    return OK;
 }

@@ -25,7 +25,7 @@ void call_trace_proposal(struct request *request);
 void call_trace_reply(struct request *request);
 void call_trace_end(struct request *request, unsigned code);
 
-/* ── admission.c ── */
+/* ── preconditions.c ── */
 /* A stream begins: if its client requires a leader, the stream ends when there is none for long. */
 void request_note_leader_wish(struct request *self);
 /* etcd takes no connection before it has had a leader, so its start fails no call that requires
@@ -34,6 +34,8 @@ bool request_awaits_first_leader(const struct request *self, const struct replic
 /* True if the call must fail because it requires a leader. */
 bool request_lacks_leader(const struct request *self, const struct replica_view *view);
 bool request_requires_leader(const struct request *self);
+
+/* ── admission.c ── */
 /* What a request costs beside its message. */
 #define REQUEST_BYTES 1024
 /* True if the member is ready and there is credit for a call whose message has just arrived. */

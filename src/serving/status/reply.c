@@ -7,8 +7,6 @@
 #include <stdatomic.h>
 
 #define REPLY_BYTES_MAX ((size_t)4 << 20)
-/* What all replies of the process may keep between two slices. Admission does not count it. */
-#define KEPT_BYTES_MAX ((size_t)32 << 20)
 
 static atomic_size_t all_kept_bytes;
 
@@ -72,7 +70,8 @@ static err count_kept(struct status_reply *self)
     size_t growth = self->out.cap + self->cursor.cap - self->kept_bytes;
     self->kept_bytes += growth;
     size_t all = atomic_fetch_add(&all_kept_bytes, growth) + growth;
-    return all > KEPT_BYTES_MAX ? ERR_REQUEST_TOO_MANY_REQUESTS : OK;
+    size_t max_bytes = self->request->front->config.bounds->status_bytes;
+    return all > max_bytes ? ERR_REQUEST_TOO_MANY_REQUESTS : OK;
 }
 
 /* Idempotent. */

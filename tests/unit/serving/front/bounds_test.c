@@ -4,13 +4,46 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include <cmocka.h>
 
 #define MIB ((uint64_t)1 << 20)
 
-static uint64_t sum_of_bounds(unsigned fronts, uint64_t memory_bytes)
+static char manual[64 << 10];
+/* The columns of its table. */
+static const uint64_t limits[] = {128 * MIB, 512 * MIB, 4096 * MIB, UINT64_MAX};
+#define LIMIT_COUNT (sizeof(limits) / sizeof(limits[0]))
+
+static void expect_row(const char *name, const uint64_t *bytes)
+{
+    char row[256];
+    size_t len = (size_t)snprintf(row, sizeof(row), "\n| %s |", name);
+    for (unsigned i = 0; i < LIMIT_COUNT && len < sizeof(row); i++)
+        len += (size_t)snprintf(row + len, sizeof(row) - len, " %u |",
+                                (unsigned)((bytes[i] + MIB / 2) / MIB));
+    if (!strstr(manual, row))
+        fail_msg("the manual lacks this row:%s", row);
+}
+
+static void the_manual_states_each_share_and_the_total(void **state)
+{
+    uint64_t totals[LIMIT_COUNT] = {0}, bytes[LIMIT_COUNT];
+    struct bound_share share;
+    for (unsigned number = 0; bounds_share(number, 0, &share); number++) {
+        for (unsigned i = 0; i < LIMIT_COUNT; i++) {
+            assert_true(bounds_share(number, limits[i], &share));
+            bytes[i] = share.bytes;
+            totals[i] += share.bytes;
+        }
+        expect_row(share.purpose, bytes);
+    }
+    expect_row("**total**", totals);
+}
+
+static uint64_t sum_of_main_bounds(unsigned fronts, uint64_t memory_bytes)
 {
     struct bounds b;
     bounds_init(&b, fronts, memory_bytes);
@@ -25,16 +58,17 @@ static uint64_t sum_of_bounds(unsigned fronts, uint64_t memory_bytes)
 static void more_fronts_get_no_more_memory(void **state)
 {
     for (unsigned fronts = 1; fronts <= 32; fronts++)
-        assert_in_range(sum_of_bounds(fronts, UINT64_MAX), 2111 * MIB, 2112 * MIB);
+        assert_in_range(sum_of_main_bounds(fronts, UINT64_MAX), 2111 * MIB, 2112 * MIB);
 }
 
-static void clients_get_half_of_a_containers_memory(void **state)
+static void the_main_bounds_shrink_to_half_of_a_container(void **state)
 {
     for (unsigned fronts = 1; fronts <= 8; fronts++) {
         for (uint64_t memory = 256 * MIB; memory <= 4096 * MIB; memory *= 2)
-            assert_in_range(sum_of_bounds(fronts, memory), memory * 49 / 100, memory / 2);
-        assert_int_equal(sum_of_bounds(fronts, 65536 * MIB), sum_of_bounds(fronts, UINT64_MAX));
-        assert_in_range(sum_of_bounds(fronts, 1), MIB, 32 * MIB);
+            assert_in_range(sum_of_main_bounds(fronts, memory), memory * 49 / 100, memory / 2);
+        assert_int_equal(sum_of_main_bounds(fronts, 65536 * MIB),
+                         sum_of_main_bounds(fronts, UINT64_MAX));
+        assert_in_range(sum_of_main_bounds(fronts, 1), MIB, 32 * MIB);
     }
 }
 
@@ -42,7 +76,7 @@ static void clients_get_half_of_a_containers_memory(void **state)
 static void many_fronts_fit_a_container_too(void **state)
 {
     for (unsigned fronts = 9; fronts <= 32; fronts++)
-        assert_in_range(sum_of_bounds(fronts, 128 * MIB * fronts), 63 * MIB * fronts,
+        assert_in_range(sum_of_main_bounds(fronts, 128 * MIB * fronts), 63 * MIB * fronts,
                         64 * MIB * fronts);
 }
 
@@ -96,12 +130,19 @@ static void several_of_the_largest_uploads_fit_a_small_container(void **state)
     assert_true(b.large.max_bytes >= 5 * (3 * MIB / 2));
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
+    FILE *page = argc == 2 ? fopen(argv[1], "r") : NULL;
+    if (!page)
+        return 2;
+    size_t len = fread(manual, 1, sizeof(manual) - 1, page);
+    if (fclose(page) != 0 || len == 0)
+        return 2;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(several_of_the_largest_uploads_fit_a_small_container),
         cmocka_unit_test(more_fronts_get_no_more_memory),
-        cmocka_unit_test(clients_get_half_of_a_containers_memory),
+        cmocka_unit_test(the_manual_states_each_share_and_the_total),
+        cmocka_unit_test(the_main_bounds_shrink_to_half_of_a_container),
         cmocka_unit_test(many_fronts_fit_a_container_too),
         cmocka_unit_test(many_fronts_keep_no_more_than_eight),
         cmocka_unit_test(watchers_get_a_quarter_of_a_container),

@@ -1,4 +1,7 @@
 test('front-bounds', executable('front_bounds_test', 'bounds_test.c',
+  dependencies: [front_dep, cmocka_dep]), suite: 'unit',
+  args: files(meson.project_source_root() / 'docs/reference/limits.md'))
+test('front-admission', executable('front_admission_test', 'admission_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-top-table', executable('front_top_table_test', 'top_table_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
