@@ -38,6 +38,10 @@
  * In a small container, up to half of that part goes to this floor. */
 #define LARGE_BYTES_MIN (8 * MIB)
 
+/* Parts of the memory limit for the windows of the first connections, and for loans to the rest. */
+#define WINDOWS_PARTS 4
+#define LOANS_PARTS   16
+
 /* Parts of the memory limit for each client that does not read: 16 KiB and 4 KiB of 256 MiB. */
 #define SOCKET_UNSENT_PARTS 16384
 #define CROWDED_PARTS       65536
@@ -116,6 +120,23 @@ static size_t aside_in(size_t full_bytes, uint64_t memory_bytes)
            large_in(full_bytes, memory_bytes);
 }
 
+static size_t limit_part_of(uint64_t memory_bytes, unsigned parts)
+{
+    if (memory_bytes == UINT64_MAX)
+        return SIZE_MAX;
+    return (size_t)MIN(MAX(memory_bytes / parts, BOUND_BYTES_MIN), SIZE_MAX);
+}
+
+static size_t windows_in(size_t full_bytes, uint64_t memory_bytes)
+{
+    return limit_part_of(memory_bytes, WINDOWS_PARTS);
+}
+
+static size_t loans_in(size_t full_bytes, uint64_t memory_bytes)
+{
+    return memory_bytes == UINT64_MAX ? 0 : limit_part_of(memory_bytes, LOANS_PARTS);
+}
+
 static size_t fixed(size_t full_bytes, uint64_t memory_bytes)
 {
     return full_bytes;
@@ -134,6 +155,8 @@ static const struct {
 } shares[] = {
     {"requests in progress", AT(requests.max_bytes), REQUEST_BYTES_FULL, bounds_fit},
     {"queued gRPC requests", AT(waiting.max_bytes), WAITING_BYTES_FULL, bounds_fit},
+    {"one gRPC request from each of the first connections", AT(window_bytes), 0, windows_in},
+    {"gRPC requests from further connections", AT(loan_bytes), 0, loans_in},
     {"small messages that are arriving", AT(arriving.max_bytes), ARRIVING_BYTES_FULL, bounds_fit},
     {"large messages that are arriving", AT(large.max_bytes), LARGE_BYTES_FULL, large_in},
     {"large messages that arrive slowly", AT(large.aside_bytes_max), LARGE_BYTES_FULL, aside_in},

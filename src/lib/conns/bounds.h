@@ -3,7 +3,7 @@
  * The bounds on memory hold for the process, and shrink with a container's limit. Each stops one
  * kind of overload; their sum (bounds_share) exceeds a small limit. The fronts count together,
  * because one client may rightly need most of a bound at one front, and all fronts feed the same
- * core. Only caches are divided among them. Thread: any, after bounds_init. */
+ * core. Only caches and windows are divided among them. Thread: any, after bounds_init. */
 #pragma once
 
 #include "base/list.h"
@@ -67,6 +67,10 @@ struct bounds {
     struct shared_bound small_requests;
     /* The messages of those calls. Above this, only connections without any are read. */
     struct shared_bound waiting;
+    /* Each connection may send one window's worth beyond `waiting`. So only as many get the usual
+     * window as fit here, and the others borrow (front/window_loans.h). The fronts divide both,
+     * because they have equally many connections. */
+    size_t window_bytes, loan_bytes;
     /* HTTP bodies that wait. Nothing holds back their clients, so above this, new ones fail. That
      * hurts more than waiting, so it is only a last guard against running out of memory. */
     struct shared_bound waiting_bodies;
@@ -105,7 +109,7 @@ void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_byte
 /* One row of the table from which bounds_init takes the bounds on memory. No two rows overlap. */
 struct bound_share {
     const char *purpose; /* as the manual names it */
-    size_t bytes;
+    size_t bytes;        /* SIZE_MAX: no bound */
 };
 /* Rows are numbered from 0. Returns false after the last. */
 bool bounds_share(unsigned number, uint64_t memory_bytes, struct bound_share *ret_share);

@@ -42,6 +42,11 @@ void rpc_conn_free(struct rpc_conn *self)
     pool_release(self->pool, self);
 }
 
+bool rpc_conn_has_small_windows(const struct rpc_conn *self)
+{
+    return self->h2 && self->h2->link.window.is_small;
+}
+
 void *rpc_conn_ctx(const struct rpc_conn *self)
 {
     return self->ctx;

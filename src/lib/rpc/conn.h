@@ -107,5 +107,7 @@ bool rpc_conn_takes_calls(const struct rpc_conn *self);
 
 /* Calls and exchanges that are open. */
 unsigned rpc_conn_open_count(const struct rpc_conn *self);
+/* True while the connection is beyond limits.wide_conns_max. */
+bool rpc_conn_has_small_windows(const struct rpc_conn *self);
 /* Everything that waits for socket or windows. */
 size_t rpc_conn_unsent_bytes(const struct rpc_conn *self);

@@ -39,6 +39,7 @@ struct h2_window {
     size_t unfinished_bytes; /* messages that have come in part, without those that were granted */
     size_t arriving_bytes;   /* the same, plus calls without a message and all calls' headers */
     bool narrow;
+    bool is_small; /* a server's connection beyond limits.wide_conns_max */
 };
 
 struct h2_link {
@@ -133,6 +134,10 @@ void h2_stream_fed(struct h2_stream *self, struct bytes chunk);
 /* Sends the first SETTINGS, with the size of a stream's window, and opens the connection's. */
 void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings, size_t count,
                     uint32_t stream_bytes);
+/* The same for a server, whose pool chooses the size. */
+void h2_window_init_server(struct h2_link *self, const nghttp2_settings_entry *settings,
+                           size_t count);
+void h2_window_done_server(struct h2_link *self);
 /* Part of a message has arrived: opens the window for the rest. Returns false if the message is
  * longer than a window; reserve memory for it (inbox_grant) and call again. */
 bool h2_stream_expect(struct h2_stream *self);

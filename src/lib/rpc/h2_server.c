@@ -174,7 +174,7 @@ void h2_server_new(struct rpc_conn *conn)
         {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, FRAME_BYTES_MAX},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, (uint32_t)limits->header_list_bytes_max},
     };
-    h2_window_init(&self->link, settings, 2, (uint32_t)limits->window_bytes);
+    h2_window_init_server(&self->link, settings, 2);
     h2_strays_init(&self->strays);
     list_init(&self->held);
 }
@@ -194,6 +194,7 @@ void h2_server_free(struct h2_server *self)
             exchange_deliver(exchange);
         }
     }
+    h2_window_done_server(&self->link);
     nghttp2_session_del(self->link.session);
     h2_memory_done(&self->memory);
     pool_release(self->conn->pool, self);

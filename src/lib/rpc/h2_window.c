@@ -30,6 +30,29 @@ void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings
     self->window.settings_unacked = 1;
 }
 
+static bool take_wide_place(struct rpc_pool *pool)
+{
+    if (pool->wide_conn_count >= pool->limits.wide_conns_max)
+        return false;
+    pool->wide_conn_count++;
+    return true;
+}
+
+void h2_window_init_server(struct h2_link *self, const nghttp2_settings_entry *settings,
+                           size_t count)
+{
+    bool is_wide = take_wide_place(self->pool);
+    h2_window_init(self, settings, count,
+                   is_wide ? (uint32_t)self->pool->limits.window_bytes : RPC_SMALL_WINDOW_BYTES);
+    self->window.is_small = !is_wide;
+}
+
+void h2_window_done_server(struct h2_link *self)
+{
+    if (!self->window.is_small)
+        self->pool->wide_conn_count--;
+}
+
 /* ---- one stream ------------------------------------------------------------------------- */
 
 static bool shut(const struct h2_stream *self)
@@ -79,7 +102,7 @@ void h2_stream_consumed(struct h2_stream *self, size_t n)
         return;
     /* Narrowing can close a window although the stream has consumed little. */
     if (self->consumed_bytes >= window->stream_bytes / 2 ||
-        (window->narrow && open_bytes(self) < NARROW_WINDOW_BYTES / 2))
+        ((window->narrow || window->is_small) && open_bytes(self) < NARROW_WINDOW_BYTES / 2))
         fill_up(self);
 }
 
@@ -138,7 +161,7 @@ void h2_window_settings_acked(struct h2_link *self)
     window->owed_bytes = 0;
     if (owed && nghttp2_session_consume_connection(self->session, owed) != 0)
         self->failed = true;
-    if (!window->narrow)
+    if (!window->narrow && !window->is_small)
         return;
     /* The windows have shrunk, so streams with data in flight may need more room. */
     LIST_FOREACH (node, &self->streams) {
@@ -156,8 +179,12 @@ void h2_window_judge(struct h2_link *self)
     if (window->settings_unacked > 0)
         return;
     bool narrow = too_much(self);
-    if (narrow == window->narrow)
+    if (window->is_small && take_wide_place(self->pool)) {
+        window->is_small = false;
+        window->normal_bytes = (uint32_t)self->pool->limits.window_bytes;
+    } else if (narrow == window->narrow) {
         return;
+    }
     window->narrow = narrow;
     window->stream_bytes = narrow ? NARROW_WINDOW_BYTES : window->normal_bytes;
     const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define RPC_SMALL_WINDOW_BYTES 4096
+
 struct rpc_limits {
     /* gRPC messages. */
     size_t receive_bytes_max; /* one message, before and after decompression: one request's
@@ -22,6 +24,9 @@ struct rpc_limits {
     size_t header_list_bytes_max; /* one header list, names + values + 32 each: HPACK bombs; above
                                      it RST_STREAM FRAME_SIZE_ERROR; for HTTP/1.1 431 */
     size_t window_bytes; /* a stream's receive window until its message's length is known */
+    /* Connections of a server that get such windows. Further ones get RPC_SMALL_WINDOW_BYTES until
+     * one of those closes, because all may fill their windows at once. */
+    uint32_t wide_conns_max;
     /* Memory of all connections for partly received messages, calls without a message yet, and
      * the headers of open calls. As it fills, connections that hold much get smaller windows. A
      * connection that holds more than is left gets REFUSED_STREAM for further calls. */

@@ -349,6 +349,7 @@ struct rpc_limits rpc_limits_default(void)
         .streams_max = 1000000,
         .header_list_bytes_max = 64 << 10,
         .window_bytes = 65535,
+        .wide_conns_max = UINT32_MAX,
         .arriving_bytes_max = 256 << 20,
         .control_burst = 10000,
         .control_per_s = 1000,

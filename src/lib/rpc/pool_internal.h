@@ -29,7 +29,8 @@ struct rpc_pool {
     size_t most_bytes; /* of them, since rpc_pool_forget_freed */
     uint8_t *scratch;  /* copies of small runs for one write; slice_bytes; made at first need */
     unsigned connection_count;
-    size_t bodies_bytes; /* of HTTP requests, collected so far */
+    unsigned wide_conn_count; /* see limits.wide_conns_max */
+    size_t bodies_bytes;      /* of HTTP requests, collected so far */
     size_t arriving_elsewhere_bytes, bodies_elsewhere_bytes, unsent_elsewhere_bytes;
     size_t arriving_bytes; /* of HTTP/2 calls whose messages are not whole (h2_window.c) */
     size_t unsent_bytes;   /* in the queues of connections, and held in outboxes of streams */

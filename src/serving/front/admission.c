@@ -241,6 +241,8 @@ static void count_waiting(struct request *self, int sign)
     /* Bodies count apart, or a crowd of them would leave gRPC connections unread. */
     *(self->serve_body ? &admission->waiting_body_bytes : &admission->waiting_bytes) +=
         (size_t)sign * self->bytes;
+    if (self->loan.has_borrowed)
+        admission->loans.used_bytes += (size_t)sign * self->bytes;
     if (sign < 0) {
         turns_leave(&admission->turns, &self->turn);
         return;

@@ -128,6 +128,7 @@ static void end_reservation(struct request *request)
 {
     admission_report(request->front);
     large_messages_release(&request->large);
+    window_loans_release(request);
 }
 
 /* Keeps the message until there is credit for it. */
@@ -172,6 +173,8 @@ static void call_message(void *ctx, struct rpc_call *call, struct bytes raw)
 static bool reserve(void *ctx, struct rpc_call *call, size_t len)
 {
     struct request *request = rpc_call_data(call);
+    if (request && window_loans_cover(request, len))
+        return window_loans_ask(request, len);
     return !request || large_messages_reserve(&request->large, ctx, call, len);
 }
 

@@ -9,6 +9,7 @@
 #include "front/top.h"
 #include "front/turns.h"
 #include "front/v2_fence.h"
+#include "front/window_loans.h"
 #include "health/retries.h"
 #include "mvcc/range.h"
 #include "mvcc/view.h"
@@ -30,6 +31,7 @@ struct front_conn {
     unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
     size_t request_bytes;
     size_t unread_bytes; /* CREDIT_UNREAD */
+    size_t loan_bytes;   /* asked of window_loans.h */
     struct turns_conn turns;
     bool is_http1; /* so it has one request at a time */
 };
@@ -61,6 +63,7 @@ struct admission {
     struct {
         size_t requests, small_requests, request_items, waiting, waiting_bodies, resting;
     } reported_bytes; /* to the bounds of these names */
+    struct window_loans loans;
     struct admission_progress progress;
     struct list line_node; /* in bounds.request_line, under its lock */
     bool is_in_line;

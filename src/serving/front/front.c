@@ -42,6 +42,7 @@ static bool run_output(void *ctx)
 {
     struct front *self = ctx;
     front_guard_enter(self);
+    window_loans_grant(self);
     bool more = client_conns_write(&self->conns);
     front_guard_leave(self);
     to_core_flush(self);
@@ -49,7 +50,7 @@ static bool run_output(void *ctx)
     admission_take_turns(self);
     large_messages_resume(&self->conns);
     if (self->to_core.holds || !list_empty(&self->awaiting_leader) ||
-        !turns_empty(&self->admission.turns))
+        !turns_empty(&self->admission.turns) || !list_empty(&self->admission.loans.queued))
         io_loop_timer_after(self->config.loop, &self->ready_timer, READY_POLL_MS);
     return more || has_work(self); /* asked last, because writing resumes jobs and frees credit */
 }
@@ -127,6 +128,9 @@ static struct rpc_limits front_limits(const struct front_config *config)
     limits.ping_min_ms = config->keepalive_min_ms;
     limits.body_bytes_max = config->max_request_bytes * 2 + (512 << 10);
     limits.arriving_bytes_max = config->bounds->arriving.max_bytes;
+    size_t wide_conns =
+        config->bounds->window_bytes / config->bounds->front_count / limits.window_bytes;
+    limits.wide_conns_max = wide_conns < UINT32_MAX ? (uint32_t)wide_conns : UINT32_MAX;
     limits.conn_unsent_bytes_max = config->bounds->conn_unread_bytes;
     limits.spare_bytes_max = config->bounds->spare_block_bytes;
     /* One body of the largest size must fit, and a piece more, which makes it too large (413). */
@@ -171,6 +175,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     to_core_init(self);
     identity_init(&self->identity, &config->identity, config->bounds->token_cache_bytes);
     turns_init(&self->admission.turns);
+    window_loans_init(&self->admission.loans);
     list_init(&self->admission.line_node);
     list_init(&self->jobs);
     list_init(&self->sort_waiters);

@@ -35,6 +35,7 @@ front_src = files(
   'top_table.c',
   'turns.c',
   'v2_fence.c',
+  'window_loans.c',
 )
 front_lib = static_library('front', front_src, dependencies: front_deps + [front_inc])
 front_dep = declare_dependency(link_with: front_lib, dependencies: front_deps + [front_inc])

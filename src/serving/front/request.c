@@ -154,6 +154,7 @@ void request_lost(struct request *self)
     top_settle(self);
     audit_close(self);
     large_messages_release(&self->large);
+    window_loans_release(self);
     self->call = NULL;
     self->exchange = NULL;
     self->job = NULL;

@@ -10,6 +10,7 @@
 #include "front/fetcher.h"
 #include "front/top.h"
 #include "front/turns.h"
+#include "front/window_loans.h"
 #include "observe/span.h"
 #include "replica/effects.h"
 #include "replica/view.h"
@@ -73,6 +74,7 @@ struct request {
     struct list node; /* in the front's awaiting_leader or jobs, or in no list */
     struct list conn_node;
     struct large_message large;
+    struct window_loan loan;
     struct turn turn; /* with CREDIT_WAITS */
     struct front *front;
     struct front_conn *conn; /* NULL once the connection is gone */

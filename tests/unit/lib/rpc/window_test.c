@@ -103,6 +103,23 @@ static void test_large_message_takes_two_round_trips(void **state)
     assert_int_equal(round_trips_to_send(1500000), 2);
 }
 
+static void test_small_windows_cost_larger_messages_a_round_trip(void **state)
+{
+    limits.wide_conns_max = 1;
+    assert_int_equal(round_trips_to_send(65000), 1);
+    limits.wide_conns_max = 0;
+    assert_int_equal(round_trips_to_send(4000), 1);
+    assert_int_equal(round_trips_to_send(4200), 2);
+    assert_int_equal(round_trips_to_send(1500000), 2);
+}
+
+static void test_sizes_through_small_windows(void **state)
+{
+    limits.wide_conns_max = 0;
+    again();
+    test_sizes_after_each_other(state);
+}
+
 /* count unary calls at once, each of len bytes. Returns the most memory that the server took. */
 static size_t call_at_once(unsigned count, size_t len)
 {
@@ -246,9 +263,14 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_sizes_after_each_other),      TEST(test_many_at_once),
-        TEST(test_narrow_under_streams),        TEST(test_status_through_closed_window),
-        TEST(test_narrow_within_small_message), TEST(test_large_message_takes_two_round_trips),
+        TEST(test_sizes_after_each_other),
+        TEST(test_many_at_once),
+        TEST(test_narrow_under_streams),
+        TEST(test_status_through_closed_window),
+        TEST(test_narrow_within_small_message),
+        TEST(test_large_message_takes_two_round_trips),
+        TEST(test_small_windows_cost_larger_messages_a_round_trip),
+        TEST(test_sizes_through_small_windows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

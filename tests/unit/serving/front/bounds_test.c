@@ -21,9 +21,13 @@ static void expect_row(const char *name, const uint64_t *bytes)
 {
     char row[256];
     size_t len = (size_t)snprintf(row, sizeof(row), "\n| %s |", name);
-    for (unsigned i = 0; i < LIMIT_COUNT && len < sizeof(row); i++)
-        len += (size_t)snprintf(row + len, sizeof(row) - len, " %u |",
-                                (unsigned)((bytes[i] + MIB / 2) / MIB));
+    for (unsigned i = 0; i < LIMIT_COUNT && len < sizeof(row); i++) {
+        if (bytes[i] == SIZE_MAX)
+            len += (size_t)snprintf(row + len, sizeof(row) - len, " no bound |");
+        else
+            len += (size_t)snprintf(row + len, sizeof(row) - len, " %u |",
+                                    (unsigned)((bytes[i] + MIB / 2) / MIB));
+    }
     if (!strstr(manual, row))
         fail_msg("the manual lacks this row:%s", row);
 }
@@ -36,7 +40,7 @@ static void the_manual_states_each_share_and_the_total(void **state)
         for (unsigned i = 0; i < LIMIT_COUNT; i++) {
             assert_true(bounds_share(number, limits[i], &share));
             bytes[i] = share.bytes;
-            totals[i] += share.bytes;
+            totals[i] += share.bytes == SIZE_MAX ? 0 : share.bytes;
         }
         expect_row(share.purpose, bytes);
     }
