@@ -1,6 +1,7 @@
 /* etcd: the server. */
 #include "base/crash.h"
 #include "base/etcd_version.h"
+#include "base/huge_pages.h"
 #include "base/log.h"
 #include "base/release.h"
 #include "base/secret.h"
@@ -140,6 +141,7 @@ int main(int argc, char **argv)
         return proxy_command_main(
             proxy, (struct strings){(const char *const *)argv + 2, (unsigned)argc - 2});
     process_remember(argv);
+    huge_pages_restrict();
     struct config config;
     const char *reason = "";
     enum config_outcome outcome = config_load(&config, argc - 1, argv + 1, environ, &reason);
@@ -161,6 +163,7 @@ int main(int argc, char **argv)
         log_first_lines(&config, argc, argv);
         int result = run_member(&config);
         log_outputs_stop();
+        huge_pages_allow();
         if (result == MEMBER_RESTARTS)
             process_restart();
         code = result < 0 ? 1 : 0;

@@ -6,7 +6,7 @@ base_deps = [threads_dep]
 base_src = files('arena.c', 'buf.c', 'check.c', 'chronicle.c', 'clock.c', 'crash.c', 'crc.c', 'duration.c',
   'epoch.c', 'err.c', 'fault_trap.c', 'log.c', 'mailbox.c', 'map.c', 'map_guard.c', 'metrics.c',
   'prng.c', 'number.c', 'pages.c', 'percent.c', 'secret.c', 'seed.c', 'size.c', 'space.c', 'url.c',
-  'release.c', 'time_text.c', 'wheel.c')
+  'release.c', 'time_text.c', 'wheel.c', 'huge_pages.c')
 if get_option('bugs')
   base_src += files('bug.c')
 endif

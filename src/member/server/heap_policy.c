@@ -1,4 +1,3 @@
-/* The heap does not use huge pages. They gain nothing measurable. */
 #include "server/heap_policy.h"
 
 #include <malloc.h>

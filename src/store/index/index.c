@@ -293,7 +293,9 @@ void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc
     struct mvcc_head old;
     head_decode(before, &old);
     CHECK(old.seq < head->seq);
-    uint32_t steps = old.steps + 1;
+    /* No read goes back past the floor, so the count begins again there. Otherwise every key that
+     * is updated for ever would get a ladder, however few versions it has. */
+    uint32_t steps = old.seq <= floor_seq ? 1 : old.steps + 1;
     bool rung = steps >= MVCC_LADDER_STEP;
     head_fill(&wide, head, rung ? 0 : steps);
     ladder_follow(self, key, before & HEAD_WIDE ? word_head(before) : NULL, floor_seq,

@@ -18,6 +18,7 @@
  *    can see them.
  * 4. A key's ladder lists every 16th of its changes, newest last, so that reads of old revisions
  *    can skip ahead. At most one rung is not above the floor. A checkpoint thins a very long one.
+ *    The count begins again when the floor has passed the key's newest change.
  *
  * Memory: at most 140 bytes a key of 64 bytes, all told (tests: index_memory).
  * Thread: mvcc_index_*: the core. Cursors, find, count on a published root: any thread under a

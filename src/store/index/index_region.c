@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err_system.h"
+#include "base/huge_pages.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -33,6 +34,8 @@ uint8_t *index_region_map(bool is_huge)
     if (after)
         (void)munmap(region + bytes, after);
     (void)madvise(region, bytes, is_huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+    if (is_huge)
+        huge_pages_touch(region);
     return region;
 }
 

@@ -12,6 +12,7 @@ process_tests += [
     {'build': 'plain', 'fronts': 3}],
   ['kv-cold-reads', 'ordinary', [files('cold_reads_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['kv-cost', 'ordinary', [files('cost_test.py'), etcd_exe], {'fronts': 0}],
+  ['kv-huge-pages', 'ordinary', [files('huge_pages_test.py'), etcd_exe], {'build': 'plain', 'fronts': 3}],
   ['kv-read-ahead', 'ordinary', [files('read_ahead_test.py'), etcd_exe, disk_fault], {'build': 'plain', 'fronts': 0}],
   ['kv-hung-reads', 'ordinary', [files('hung_reads_test.py'), etcd_exe, etcdctl_exe, disk_fault], {'fronts': 0}],
   ['kv-cost-evicted', 'release', [files('cost_test.py'), etcd_exe, '--evicted', disk_fault], {'fronts': 3}],

@@ -360,6 +360,24 @@ static void test_ladder(void **state)
     epoch_done(&epoch);
 }
 
+static void test_no_ladder_for_a_key_that_is_compacted_between_its_changes(void **state)
+{
+    struct epoch epoch;
+    epoch_init(&epoch);
+    struct mvcc_index *index = mvcc_index_new(&epoch);
+    struct bytes key = BYTES_LIT("key");
+    for (uint64_t seq = 1; seq <= 100; seq++) {
+        struct mvcc_head head = {.seq = seq, .main = (int64_t)seq, .version = (int64_t)seq};
+        mvcc_index_put(index, key, &head, seq - 1);
+        assert_true(mvcc_index_find(index, key, &head));
+        assert_int_equal(head.rung_count, 0);
+    }
+    mvcc_index_publish(index);
+    mvcc_index_retire(index);
+    mvcc_index_free(index);
+    epoch_done(&epoch);
+}
+
 /* Each number in turn grows past what the narrow form of a head can hold. */
 static void test_heads_keep_large_numbers(void **state)
 {
@@ -393,6 +411,7 @@ int main(void)
         cmocka_unit_test(test_huge_keys),
         cmocka_unit_test(test_long_keys_load_into_full_nodes),
         cmocka_unit_test(test_ladder),
+        cmocka_unit_test(test_no_ladder_for_a_key_that_is_compacted_between_its_changes),
         cmocka_unit_test(test_heads_keep_large_numbers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
