@@ -7,6 +7,7 @@
 #include "server/corruption.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "datadir/remedy.h"
 #include "mvcc/hash_job.h"
@@ -14,6 +15,12 @@
 #include "state/ids.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
+
+/* While committed entries wait, a slice of hashing is followed by a pause of so many times its
+ * duration. Applying then keeps most of the core, and the hash still ends under steady writes. */
+#define PAUSE_FACTOR 3
+#define SLICE_NS_MAX UINT64_C(10000000) /* a longer one was interrupted */
 
 /* The delay between a mismatch and the second check. */
 #define AGAIN_MS         2000
@@ -76,6 +83,7 @@ struct served_job {
 };
 
 struct corruption {
+    uint64_t pause_end_ns; /* of hashing */
     struct corruption_config config;
     struct io_stage stage;
     struct io_timer compaction_timer, full_timer, again_timer, behind_timer, came_timer, lift_timer;
@@ -633,15 +641,29 @@ static void run_own(struct corruption *self)
     self->suspect_count = 0;
 }
 
+static bool has_hash_to_run(const struct corruption *self)
+{
+    return (!list_empty(&self->served) || self->check.hashes) &&
+           !revlog_reader_is_waiting(self->config.reader);
+}
+
 static bool run(void *ctx)
 {
     struct corruption *self = ctx;
     const struct revlog_reader *reader = self->config.reader;
-    if (!list_empty(&self->served) && !revlog_reader_is_waiting(reader))
+    if (!has_hash_to_run(self))
+        return false;
+    const struct replica_view *view = view_of(self);
+    uint64_t begin_ns = clock_mono_ns();
+    if (view->commit_index > view->applied_index && begin_ns < self->pause_end_ns)
+        return true;
+    if (!list_empty(&self->served))
         run_served(self, LIST_ENTRY(self->served.next, struct served_job, node));
     if (self->check.hashes && !revlog_reader_is_waiting(reader))
         run_own(self);
-    return (!list_empty(&self->served) || self->check.hashes) && !revlog_reader_is_waiting(reader);
+    uint64_t end_ns = clock_mono_ns();
+    self->pause_end_ns = end_ns + PAUSE_FACTOR * MIN(end_ns - begin_ns, SLICE_NS_MAX);
+    return has_hash_to_run(self);
 }
 
 /* ── Life ───────────────────────────────────────────────────────────────────────────────────── */

@@ -2,12 +2,16 @@
 
 #include "base/budget.h"
 
+#include <sys/param.h>
+
 #define SLICE_ROWS      5000
 #define VALUE_BYTES_MAX ((uint64_t)256 << 20)
 /* Finding a value that is not in memory takes a system call. It counts as this many rows, and each
  * value as this many bytes more. */
 #define COLD_COST        8
 #define VALUE_BYTES_MORE 256
+/* Cold values lie together. So after each in a row, twice as many are skipped without a look. */
+#define UNASKED_MAX 255U
 
 static bool core_skips(void *ctx, const struct mvcc_view *view, const struct revlog_row *row,
                        unsigned *budget)
@@ -16,8 +20,16 @@ static bool core_skips(void *ctx, const struct mvcc_view *view, const struct rev
     if (self->value_bytes >= VALUE_BYTES_MAX)
         return true;
     self->value_bytes += (uint64_t)row->blob_bytes + VALUE_BYTES_MORE;
-    if (revlog_is_resident(view->log, row->seq, self->now_ms))
+    if (self->unasked_left > 0) {
+        self->unasked_left--;
+        return true;
+    }
+    if (revlog_is_resident(view->log, row->seq, self->now_ms)) {
+        self->unasked_next = 0;
         return false;
+    }
+    self->unasked_left = self->unasked_next;
+    self->unasked_next = MIN(2 * self->unasked_next + 1, UNASKED_MAX);
     budget_spend(budget, COLD_COST);
     return true;
 }

@@ -9,9 +9,10 @@ struct mvcc_hash_job {
     struct mvcc_hash hash;
     struct mvcc_pins *pins;
     struct mvcc_pin pin;
-    int64_t revision;     /* the current one when it began */
-    uint64_t now_ms;      /* of the running slice */
-    uint64_t value_bytes; /* that mvcc_hash_job_begin_on's limit has counted */
+    int64_t revision;                    /* the current one when it began */
+    uint64_t now_ms;                     /* of the running slice */
+    uint64_t value_bytes;                /* that mvcc_hash_job_begin_on's limit has counted */
+    unsigned unasked_left, unasked_next; /* values to skip: now, and after the next cold one */
 };
 
 /* HashKV at a revision as mvcc_hash_begin has it. Fails: as that; ERR_REQUEST_TOO_MANY_REQUESTS
@@ -20,7 +21,8 @@ MUST err mvcc_hash_job_begin(struct mvcc_hash_job *self, const struct mvcc_view 
                              int64_t revision, struct mvcc_pins *pins, uint64_t now_ms);
 /* The same, as mvcc_hash_begin_on; mvcc_hash_leave(&self->hash, base) once it is done. This is for
  * the core, which must not wait for the disk and must answer a peer within seconds. So of the first
- * 256 MiB of values it checks those that are in memory, and no others. The job must not move. */
+ * 256 MiB of values it checks those that are in memory, except a few after a run of cold ones. The
+ * job must not move. */
 MUST err mvcc_hash_job_begin_on(struct mvcc_hash_job *self, const struct mvcc_view *view,
                                 int64_t revision, struct mvcc_hash_base *base,
                                 struct mvcc_pins *pins, uint64_t now_ms);

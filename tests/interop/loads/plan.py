@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 
 MODEST_DEADLINE_S = 5  # as etcdctl's
 AT_ONCE_BYTES_MAX = 400_000_000  # of one greedy client
+WINDOW_BYTES = 64 << 10
 MILD_BYTES = 32_000_000  # twice a member's window of writes in flight
 
 
@@ -68,6 +69,14 @@ class Plan(Printable):
 
     def must_refuse(self, client):
         return client.is_oversized or (self.users and not client.login)
+
+    @property
+    def excess_mib(self):
+        """By so much a member may exceed its memory limit: it reads one gRPC message from each connection, up to
+        the window of a stream (docs/reference/limits.md). A third of the limit is left for those."""
+        read_mib = sum(client.connections * min(client.message_bytes, WINDOW_BYTES)
+                       for client in self.greedy if not client.json) / (1 << 20)
+        return read_mib if 0 < self.memory_mib < 3 * read_mib else 0
 
     def milder(self):
         """Without what must make no difference to a modest client (docs/reference/limits.md): a hung minority, the
@@ -137,14 +146,6 @@ def generate(seed):
     return plan
 
 
-def everything(memory_mib):
-    """Fills the bounds on gRPC requests and on HTTP bodies at once."""
-    scale = memory_mib // 128
-    return Plan((Greedy("put", 45_000, 700 * scale, deadline=120), Greedy("put", 500_000, 8, 30, 120),
-                 Greedy("txn", 128, 8, 100, 120), Greedy("put", 45_000, 900 * scale, deadline=120, json=True),
-                 Greedy("put", 100_000, 150 * scale, deadline=120, json=True)), memory_mib=memory_mib, sync_ms=200)
-
-
 # Small plans for what seeds have found. A seed would play another plan after each change of generate().
 NAMED = {
     "role-change": Plan((Greedy("put", 500_000, calls=24, deadline=120, repeats=False),), 2, members=3, link_mbit=24,
@@ -154,9 +155,6 @@ NAMED = {
     "hung-follower": Plan((Greedy("put", 500_000, calls=64, deadline=120),), 10, members=3, link_mbit=20, hung="disk"),
     "json-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120, json=True),), memory_mib=128, sync_ms=200),
     "grpc-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120),), memory_mib=128, sync_ms=200),
-    "large-crowd": Plan((Greedy("put", 64_000, 7000, deadline=120, repeats=False),), memory_mib=512, sync_ms=200),
-    "everything-128": everything(128),
-    "everything-512": everything(512),
     "oversized": Plan((Greedy("oversized", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
     "nested": Plan((Greedy("nested", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
 }

@@ -105,11 +105,11 @@ class Stage:
         self.most_mib = 0  # that a member may take; 0: not checked
 
     def prepare(self, is_enforced):
-        self.most_mib = self.plan.memory_mib if is_enforced else 0
+        self.most_mib = self.plan.memory_mib + self.plan.excess_mib if is_enforced else 0
         for member in self.members:
             member.environment["CORACLE_FRONTS"] = str(self.plan.fronts)
             if self.plan.memory_mib:
-                member.limit(self.plan.memory_mib << 20, is_enforced)
+                member.limit(self.plan.memory_mib << 20, is_enforced and not self.plan.excess_mib)
         self.cluster.start()
         wait_for(lambda: put_leader_first(self.members), "a leader")
         if self.plan.users:
@@ -169,7 +169,7 @@ class Stage:
             if member.group and memory.has_killed(member.group):
                 member.may_exit(-signal.SIGKILL)
                 fail("member %d was killed for exceeding %d MiB" % (number, self.plan.memory_mib))
-        if 0 < self.most_mib < facts["peak_mib"]:  # the machine has swap
+        if 0 < self.most_mib < facts["peak_mib"]:  # the machine has swap, or the plan an excess
             fail("a member took %d of %d MiB" % (facts["peak_mib"], self.most_mib))
         if self.all_alive():
             for answer in sorted(set(wrong_answers(self.plan, calls_in(facts["journal"]), dict(versions)))):

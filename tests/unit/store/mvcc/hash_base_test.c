@@ -1,8 +1,12 @@
 /* A HashKV that goes on from the last one's base against one from scratch, over random histories of
  * many keys: transactions, leases, deletions, compactions, flushes, cleaning, between the slices of
  * the hash too. That a hash from scratch is right is shown by store_model_test. */
+#include "base/pages.h"
 #include "mvcc/hash_job.h"
 #include "store_fixture.h"
+
+#include <sys/mman.h>
+#include <unistd.h>
 
 #define KEYS 3000
 
@@ -222,11 +226,59 @@ static void test_what_begins_from_scratch(void **state)
     rig_done(rig);
 }
 
+static struct {
+    bool is_cold;
+    unsigned calls;
+} page_cache;
+
+/* In place of the C library's. */
+int mincore(void *start, size_t len, unsigned char *pages)
+{
+    page_cache.calls++;
+    size_t page_bytes = (size_t)getpagesize();
+    memset(pages, !page_cache.is_cold, (len + page_bytes - 1) / page_bytes);
+    return 0;
+}
+
+static void test_cold_values_cost_few_system_calls(void **state)
+{
+    enum { COUNT = 20000 };
+    struct rig rig;
+    rig_init(&rig, 1 << 20);
+    for (unsigned i = 0; i < COUNT; i++) {
+        char key[16];
+        snprintf(key, sizeof(key), "k%05u", i);
+        rig_put(&rig, key, "value");
+    }
+    rig_flush(&rig);
+    rig_reopen(&rig);
+    struct mvcc_hash scratch = {0};
+    MUST_OK(rig_hash(&rig, 0, 1000, &scratch));
+    pages_probe();
+    page_cache.is_cold = true;
+    page_cache.calls = 0;
+    struct mvcc_hash_base base = {0};
+    struct mvcc_hash_job job;
+    const struct mvcc_view *view = mvcc_store_view(rig.store);
+    MUST_OK(mvcc_hash_job_begin_on(&job, view, 0, &base, mvcc_store_pins(rig.store), 1));
+    for (bool done = false; !done;) {
+        unsigned budget = 1000;
+        MUST_OK(mvcc_hash_run(&job.hash, view, &budget, &done));
+    }
+    page_cache.is_cold = false;
+    assert_int_equal(job.hash.hash, scratch.hash);
+    assert_in_range(page_cache.calls, 1, COUNT / 100);
+    mvcc_hash_job_done(&job);
+    mvcc_hash_base_done(&base);
+    rig_done(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_going_on_equals_from_scratch),
         cmocka_unit_test(test_what_begins_from_scratch),
+        cmocka_unit_test(test_cold_values_cost_few_system_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
