@@ -40,7 +40,7 @@
 
 /* Parts of the memory limit for the windows of the first connections, and for loans to the rest. */
 #define WINDOWS_PARTS 4
-#define LOANS_PARTS   16
+#define LOANS_PARTS   8
 
 /* Parts of the memory limit for each client that does not read: 16 KiB and 4 KiB of 256 MiB. */
 #define SOCKET_UNSENT_PARTS 16384

@@ -190,6 +190,13 @@ void admission_admit(struct request *request)
     request_set_credit(request, CREDIT_TAKEN);
 }
 
+/* With the usual window, those bytes would have come in the same read as their message's start. */
+static bool awaits_borrowed_bytes(const struct front_conn *conn)
+{
+    return conn->loan_bytes > 0 &&
+           conn->request_bytes < conn->front->conns.config.limits.window_bytes;
+}
+
 bool admission_may_read(struct client_conn *base)
 {
     const struct front_conn *conn = LIST_ENTRY(base, struct front_conn, base);
@@ -197,7 +204,7 @@ bool admission_may_read(struct client_conn *base)
     const struct bounds *bounds = conn->front->config.bounds;
     /* A connection without requests is always read, however much the others have sent. So is one of
      * HTTP/1.1, which can bring no second request, but news that its client has left. */
-    bool room = conn->request_bytes == 0 || conn->is_http1 ||
+    bool room = conn->request_bytes == 0 || conn->is_http1 || awaits_borrowed_bytes(conn) ||
                 admission_waiting_load(conn->front) < bounds->waiting.max_bytes;
     admission->held_back |= !room;
     return room && conn->request_count < CONN_REQUESTS_MAX &&
@@ -241,8 +248,8 @@ static void count_waiting(struct request *self, int sign)
     /* Bodies count apart, or a crowd of them would leave gRPC connections unread. */
     *(self->serve_body ? &admission->waiting_body_bytes : &admission->waiting_bytes) +=
         (size_t)sign * self->bytes;
-    if (self->loan.has_borrowed)
-        admission->loans.used_bytes += (size_t)sign * self->bytes;
+    if (self->loan.class)
+        self->loan.class->used_bytes += (size_t)sign * self->bytes;
     if (sign < 0) {
         turns_leave(&admission->turns, &self->turn);
         return;

@@ -42,7 +42,7 @@ static bool run_output(void *ctx)
 {
     struct front *self = ctx;
     front_guard_enter(self);
-    window_loans_grant(self);
+    bool has_borrowers = window_loans_grant(self);
     bool more = client_conns_write(&self->conns);
     front_guard_leave(self);
     to_core_flush(self);
@@ -50,7 +50,7 @@ static bool run_output(void *ctx)
     admission_take_turns(self);
     large_messages_resume(&self->conns);
     if (self->to_core.holds || !list_empty(&self->awaiting_leader) ||
-        !turns_empty(&self->admission.turns) || !list_empty(&self->admission.loans.queued))
+        !turns_empty(&self->admission.turns) || has_borrowers)
         io_loop_timer_after(self->config.loop, &self->ready_timer, READY_POLL_MS);
     return more || has_work(self); /* asked last, because writing resumes jobs and frees credit */
 }

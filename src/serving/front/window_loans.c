@@ -2,45 +2,50 @@
 
 #include "front/front_internal.h"
 
-/* A message is granted only if so many of its size fit. A crowd then leaves room for smaller ones.
- */
-#define LOANS_LEFT 8
-#define SLOW_MS    1000
+#define FIRST_CLASS_BYTES ((size_t)8 << 10)
+#define SLOW_MS           1000
 
 static struct request *request_at(struct list *node)
 {
     return LIST_ENTRY(node, struct request, loan.node);
 }
 
-static bool fits(const struct front *front, size_t bytes)
+static struct loan_class *class_of(struct window_loans *self, size_t bytes)
+{
+    unsigned number = 0;
+    while (number + 1 < LOAN_CLASSES && bytes > FIRST_CLASS_BYTES << number)
+        number++;
+    return &self->classes[number];
+}
+
+static bool has_room(const struct front *front, const struct loan_class *class)
 {
     const struct bounds *bounds = front->config.bounds;
-    size_t used_bytes = front->admission.loans.used_bytes;
-    return used_bytes == 0 ||
-           used_bytes + LOANS_LEFT * bytes <= bounds->loan_bytes / bounds->front_count;
+    return class->used_bytes <= bounds->loan_bytes / bounds->front_count / LOAN_CLASSES;
 }
 
 static void lend(struct request *request)
 {
-    struct window_loans *self = &request->front->admission.loans;
-    request->loan.granted_ms = io_loop_now_ms(request->front->config.loop);
-    request->loan.is_counted = true;
-    self->used_bytes += request->loan.bytes;
-    list_push(&self->arriving, &request->loan.node);
+    struct window_loan *loan = &request->loan;
+    loan->granted_ms = io_loop_now_ms(request->front->config.loop);
+    loan->is_counted = true;
+    loan->class->used_bytes += loan->bytes;
+    list_push(&request->front->admission.loans.arriving, &loan->node);
 }
 
-static void stop_counting(struct request *request)
+static void stop_counting(struct window_loan *loan)
 {
-    if (request->loan.is_counted)
-        request->front->admission.loans.used_bytes -= request->loan.bytes;
-    request->loan.is_counted = false;
-    list_remove(&request->loan.node);
+    if (loan->is_counted)
+        loan->class->used_bytes -= loan->bytes;
+    loan->is_counted = false;
+    list_remove(&loan->node);
 }
 
 void window_loans_init(struct window_loans *self)
 {
     *self = (struct window_loans){0};
-    list_init(&self->queued);
+    for (unsigned i = 0; i < LOAN_CLASSES; i++)
+        list_init(&self->classes[i].queued);
     list_init(&self->arriving);
 }
 
@@ -54,16 +59,14 @@ bool window_loans_cover(const struct request *request, size_t bytes)
 
 bool window_loans_ask(struct request *request, size_t bytes)
 {
-    struct window_loans *self = &request->front->admission.loans;
-    request->loan = (struct window_loan){.bytes = (uint32_t)bytes, .has_borrowed = true};
+    struct loan_class *class = class_of(&request->front->admission.loans, bytes);
+    request->loan = (struct window_loan){.class = class, .bytes = (uint32_t)bytes};
     request->conn->loan_bytes += bytes;
-    bool is_next = list_empty(&self->queued) ||
-                   3 * bytes <= 2 * (size_t)request_at(self->queued.prev)->loan.bytes;
-    if (is_next && fits(request->front, bytes)) {
+    if (list_empty(&class->queued) && has_room(request->front, class)) {
         lend(request);
         return true;
     }
-    list_push(&self->queued, &request->loan.node);
+    list_push(&class->queued, &request->loan.node);
     return false;
 }
 
@@ -71,23 +74,31 @@ void window_loans_release(struct request *request)
 {
     if (request->loan.bytes == 0)
         return;
-    stop_counting(request);
+    stop_counting(&request->loan);
     if (request->conn)
         request->conn->loan_bytes -= request->loan.bytes;
     request->loan.bytes = 0;
 }
 
-void window_loans_grant(struct front *front)
+bool window_loans_grant(struct front *front)
 {
     struct window_loans *self = &front->admission.loans;
-    uint64_t now_ms = io_loop_now_ms(front->config.loop);
-    while (!list_empty(&self->arriving) &&
-           request_at(self->arriving.next)->loan.granted_ms + SLOW_MS <= now_ms)
-        stop_counting(request_at(self->arriving.next));
-    while (!list_empty(&self->queued) && fits(front, request_at(self->queued.next)->loan.bytes)) {
-        struct request *request = request_at(list_pop(&self->queued));
-        lend(request);
-        rpc_call_grant(request->call);
-        client_conn_has_output(&request->conn->base);
+    while (!list_empty(&self->arriving)) {
+        struct window_loan *oldest = &request_at(self->arriving.next)->loan;
+        if (io_loop_now_ms(front->config.loop) < oldest->granted_ms + SLOW_MS)
+            break;
+        stop_counting(oldest);
     }
+    bool are_queued = false;
+    for (unsigned i = 0; i < LOAN_CLASSES; i++) {
+        struct loan_class *class = &self->classes[i];
+        while (!list_empty(&class->queued) && has_room(front, class)) {
+            struct request *request = request_at(list_pop(&class->queued));
+            lend(request);
+            rpc_call_grant(request->call);
+            client_conn_has_output(&request->conn->base);
+        }
+        are_queued |= !list_empty(&class->queued);
+    }
+    return are_queued;
 }

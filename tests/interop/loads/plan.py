@@ -72,8 +72,10 @@ class Plan(Printable):
 
     @property
     def excess_mib(self):
-        """By so much a member may exceed its memory limit: it reads one gRPC message from each connection, up to
-        the window of a stream (docs/reference/limits.md). A third of the limit is left for those."""
+        """By so much a member may exceed its memory limit: the bounds on gRPC crowds and on HTTP bodies do not fit it
+        together (docs/reference/limits.md). A third of the limit is left for the crowd."""
+        if not any(client.json for client in self.greedy):
+            return 0
         read_mib = sum(client.connections * min(client.message_bytes, WINDOW_BYTES)
                        for client in self.greedy if not client.json) / (1 << 20)
         return read_mib if 0 < self.memory_mib < 3 * read_mib else 0
@@ -155,6 +157,7 @@ NAMED = {
     "hung-follower": Plan((Greedy("put", 500_000, calls=64, deadline=120),), 10, members=3, link_mbit=20, hung="disk"),
     "json-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120, json=True),), memory_mib=128, sync_ms=200),
     "grpc-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120),), memory_mib=128, sync_ms=200),
+    "large-crowd": Plan((Greedy("put", 64_000, 7000, deadline=120, repeats=False),), memory_mib=512, sync_ms=50),
     "oversized": Plan((Greedy("oversized", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
     "nested": Plan((Greedy("nested", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
 }
