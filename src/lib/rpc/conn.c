@@ -47,6 +47,11 @@ bool rpc_conn_has_small_windows(const struct rpc_conn *self)
     return self->h2 && self->h2->link.window.is_small;
 }
 
+bool rpc_conn_may_exceed_windows(const struct rpc_conn *self)
+{
+    return self->h2 && h2_window_is_ahead(&self->h2->link);
+}
+
 void *rpc_conn_ctx(const struct rpc_conn *self)
 {
     return self->ctx;

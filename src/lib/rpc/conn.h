@@ -109,5 +109,8 @@ bool rpc_conn_takes_calls(const struct rpc_conn *self);
 unsigned rpc_conn_open_count(const struct rpc_conn *self);
 /* True while the connection is beyond limits.wide_conns_max. */
 bool rpc_conn_has_small_windows(const struct rpc_conn *self);
+/* True if the client has not yet acknowledged those small windows, and so may send 64 KiB on each
+ * stream. `reserve` is called all the same, but only not reading holds such a message back. */
+bool rpc_conn_may_exceed_windows(const struct rpc_conn *self);
 /* Everything that waits for socket or windows. */
 size_t rpc_conn_unsent_bytes(const struct rpc_conn *self);

@@ -138,6 +138,8 @@ void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings
 void h2_window_init_server(struct h2_link *self, const nghttp2_settings_entry *settings,
                            size_t count);
 void h2_window_done_server(struct h2_link *self);
+/* As rpc_conn_may_exceed_windows. */
+bool h2_window_is_ahead(const struct h2_link *self);
 /* Part of a message has arrived: opens the window for the rest. Returns false if the message is
  * longer than a window; reserve memory for it (inbox_grant) and call again. */
 bool h2_stream_expect(struct h2_stream *self);

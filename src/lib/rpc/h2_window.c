@@ -76,11 +76,18 @@ static void open_to(struct h2_stream *self, int64_t bytes)
         self->link->failed = true;
 }
 
+bool h2_window_is_ahead(const struct h2_link *self)
+{
+    return self->window.is_small && self->window.settings_unacked > 0;
+}
+
 bool h2_stream_expect(struct h2_stream *self)
 {
     size_t total;
     size_t rest = inbox_rest(&self->inbox, &total);
-    if (rest == 0 || shut(self) || (int64_t)rest <= open_bytes(self))
+    if (rest == 0 || shut(self))
+        return true;
+    if ((int64_t)rest <= open_bytes(self) && !h2_window_is_ahead(self->link))
         return true;
     if (total > self->link->window.stream_bytes && !self->inbox.granted)
         return false;

@@ -202,8 +202,10 @@ bool admission_may_read(struct client_conn *base)
     const struct front_conn *conn = LIST_ENTRY(base, struct front_conn, base);
     struct admission *admission = &conn->front->admission;
     const struct bounds *bounds = conn->front->config.bounds;
-    /* A connection without requests is always read, however much the others have sent. So is one of
-     * HTTP/1.1, which can bring no second request, but news that its client has left. */
+    if (conn->queued_loan_count > 0 && rpc_conn_may_exceed_windows(base->rpc))
+        return false;
+    /* Otherwise a connection without requests is read, however much the others have sent. So is one
+     * of HTTP/1.1, which can bring no second request, but news that its client has left. */
     bool room = conn->request_bytes == 0 || conn->is_http1 || awaits_borrowed_bytes(conn) ||
                 admission_waiting_load(conn->front) < bounds->waiting.max_bytes;
     admission->held_back |= !room;

@@ -32,6 +32,7 @@ struct front_conn {
     size_t request_bytes;
     size_t unread_bytes; /* CREDIT_UNREAD */
     size_t loan_bytes;   /* asked of window_loans.h */
+    unsigned queued_loan_count;
     struct turns_conn turns;
     bool is_http1; /* so it has one request at a time */
 };

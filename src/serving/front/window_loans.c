@@ -67,6 +67,8 @@ bool window_loans_ask(struct request *request, size_t bytes)
         return true;
     }
     list_push(&class->queued, &request->loan.node);
+    request->loan.is_queued = true;
+    request->conn->queued_loan_count++;
     return false;
 }
 
@@ -75,8 +77,12 @@ void window_loans_release(struct request *request)
     if (request->loan.bytes == 0)
         return;
     stop_counting(&request->loan);
-    if (request->conn)
+    if (request->conn) {
         request->conn->loan_bytes -= request->loan.bytes;
+        request->conn->queued_loan_count -= request->loan.is_queued;
+        if (request->loan.is_queued) /* reading may resume */
+            client_conn_has_output(&request->conn->base);
+    }
     request->loan.bytes = 0;
 }
 
@@ -94,6 +100,8 @@ bool window_loans_grant(struct front *front)
         struct loan_class *class = &self->classes[i];
         while (!list_empty(&class->queued) && has_room(front, class)) {
             struct request *request = request_at(list_pop(&class->queued));
+            request->loan.is_queued = false;
+            request->conn->queued_loan_count--;
             lend(request);
             rpc_call_grant(request->call);
             client_conn_has_output(&request->conn->base);

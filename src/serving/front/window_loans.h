@@ -32,7 +32,8 @@ struct window_loan {
     /* NULL if it has never borrowed. admission.c counts the request there while it waits. */
     struct loan_class *class;
     uint64_t granted_ms;
-    uint32_t bytes;  /* 0: nothing is asked for, or the message has arrived */
+    uint32_t bytes; /* 0: nothing is asked for, or the message has arrived */
+    bool is_queued;
     bool is_counted; /* `bytes` are part of the class's used_bytes */
 };
 

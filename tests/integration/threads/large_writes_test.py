@@ -31,11 +31,11 @@ def contained(etcd, *flags):
     return cluster, member
 
 
-def memory_stays_within_the_container(etcd, generator, threads, connections, streams):
+def memory_stays_within_the_container(etcd, generator, threads, connections, streams, value_bytes=VALUE_BYTES):
     cluster, member = contained(etcd, "--client-threads=%d" % threads, "--unsafe-no-fsync")
     with cluster:
         report = bench(generator, [member], "--connections=%d" % connections, "--streams=%d" % streams,
-                       "--total=%d" % (connections * streams), "--value-bytes=%d" % VALUE_BYTES, "--key-space=50")
+                       "--total=%d" % (connections * streams), "--value-bytes=%d" % value_bytes, "--key-space=50")
         assert report["errors"] == 0, report
         peak_kib = member.memory_kib("VmHWM") - member.memory_kib("RssFile")
         print("%d connections: %d KiB at most" % (connections, peak_kib))
@@ -93,6 +93,8 @@ def main(etcd, generator, library, many_threads=False):
     packed_writes_before_a_stalled_disk(etcd, library)
     memory_stays_within_the_container(etcd, generator, 3, 1, 250)
     memory_stays_within_the_container(etcd, generator, 3, 250, 1)
+    # The generator sends before it knows the size of its window.
+    memory_stays_within_the_container(etcd, generator, 3, 3200, 1, value_bytes=64000)
 
 
 if __name__ == "__main__":
