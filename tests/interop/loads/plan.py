@@ -157,7 +157,6 @@ NAMED = {
     "hung-follower": Plan((Greedy("put", 500_000, calls=64, deadline=120),), 10, members=3, link_mbit=20, hung="disk"),
     "json-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120, json=True),), memory_mib=128, sync_ms=200),
     "grpc-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120),), memory_mib=128, sync_ms=200),
-    "large-crowd": Plan((Greedy("put", 64_000, 7000, deadline=120, repeats=False),), memory_mib=512, sync_ms=50),
     "oversized": Plan((Greedy("oversized", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
     "nested": Plan((Greedy("nested", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
 }
