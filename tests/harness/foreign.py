@@ -265,6 +265,7 @@ RECIPES = {
     "go-crowd": go_program("client37", "crowd"),
     "scale": go_program("../../../bench/scale", ""),
     "load": go_program("../../../bench/load", ""),
+    "cells": go_program("../../../bench/cells", ""),
     "etcd-3.7-symbols": go_program("etcd37", "member", link_flags="-w"),
     "zookeeper": Recipe(build_zookeeper, ".", contents("../../../bench/zookeeper/*"), False),
     "consul": conda_programs("consul=1.7.3", "consul"),
@@ -311,7 +312,8 @@ RECIPES = {
     "coracle-3c01424": our_release("3c01424", "etcd-backup")._replace(ordinary=True),
     "coracle-730cf17": our_release("730cf17", "etcd-backup"),
 }
-IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "etcd-3.7-symbols", "zookeeper", "consul", "eslint"}
+IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "cells", "etcd-3.7-symbols", "zookeeper", "consul",
+              "eslint"}
 
 
 @functools.cache
