@@ -93,8 +93,9 @@ static const char *apply_command(const struct revert *self)
     const char *flags = "";
     if (*options->snapshot)
         flags = arena_printf(arena, " --from %s", text_shell_word(options->snapshot, arena));
-    if (options->revision)
-        flags = arena_printf(arena, "%s --rev %" PRId64, flags, options->revision);
+    /* Also for a snapshot, because a backup job may replace the file after the preview. */
+    flags = arena_printf(arena, "%s --rev %" PRId64, flags,
+                         options->revision ?: self->history.span.last);
     if (options->shared)
         flags = arena_printf(arena, "%s --shared %" PRId64, flags, options->shared);
     return command_with(self,

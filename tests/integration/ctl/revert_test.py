@@ -146,6 +146,18 @@ def leaves_what_has_changed_since_the_preview(store):
         b"a": b"mended", b"c": b"old", b"d": b"old", b"e": b"later", b"f": b"later"}
 
 
+def applies_the_snapshot_that_was_seen(store):
+    store.put(b"/g/key", b"seen")
+    snapshot = store.save("nightly.db")
+    store.put(b"/g/key", b"unseen")
+    newer = store.save("newer.db")
+    store.put(b"/g/key", b"bad")
+    command = store.plan("/g/", "--prefix", "--from", snapshot)["apply"]
+    os.replace(newer, snapshot)
+    paste(command)
+    assert store.read(b"/g/") == {b"/g/key": (b"seen", 0)}
+
+
 def scribble(store, rng, keys, count, tag, touched):
     for number in range(count):
         key = rng.choice(keys)
@@ -336,6 +348,7 @@ if sys.argv[3:] == ["memory"]:
     leave()
 with Cluster(ETCD) as shared_cluster, Store(shared_cluster.members[0]) as shared_store:
     run_cases([shows_applies_and_undoes, prints_a_command_for_any_key, leaves_what_has_changed_since_the_preview,
-               races_with_writers, finishes_an_interrupted_job, refuses_before_it_writes], shared_store)
+               applies_the_snapshot_that_was_seen, races_with_writers, finishes_an_interrupted_job,
+               refuses_before_it_writes], shared_store)
 run_cases([needs_permission_for_the_whole_range, recovers_the_writes_of_a_lost_site] + [never_touches_the_v2_api] * IS_OURS)
 leave()
