@@ -248,7 +248,8 @@ void follow_enqueue_last_sight(struct follow *self)
 {
     const struct follow_mark mark = follow_stored(self);
     AUTO(archive_writer_done) struct archive_writer note = {.emit = follow_enqueue, .ctx = self};
-    if (!mark.timeline || !mark.current_ms)
+    /* A note that is dated before a change would put that change into earlier moments. */
+    if (!mark.timeline || !mark.current_ms || mark.changed_ms > mark.current_ms)
         return;
     archive_writer_begin(&note, mark.timeline, ARCHIVE_CHANGES, mark.position.revision);
     note.name.id = ARCHIVE_ID_LAST_SIGHT;

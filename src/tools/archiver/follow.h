@@ -83,6 +83,7 @@ struct follow_mark {
     struct archive_position position;
     /* The position holds every change that the cluster had made by this monotonic time. */
     uint64_t current_ms;
+    uint64_t changed_ms; /* when the position's newest change arrived; may be after current_ms */
     uint64_t history_id; /* of the timeline; 0: not known */
 };
 

@@ -181,6 +181,7 @@ static err revision_begin(struct watch *self, int64_t revision)
     name->last = revision;
     self->in_fragment = true;
     name->time_ms = archive_now_ms();
+    self->mark->changed_ms = clock_mono_ms();
     self->digest = 0;
     archive_record_revision(name->time_ms, &watcher->record);
     return archive_writer_append(&watcher->batch, buf_bytes(&watcher->record));

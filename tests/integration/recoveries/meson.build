@@ -5,6 +5,7 @@ process_tests += [
   ['recoveries-undo', 'ordinary', [recovery_sequences, 'pitr', 'shortcut:2:interrupted', 'undo:1:far:day']],
   ['recoveries-going-back', 'ordinary', [recovery_sequences, 'restore_beside_etcd', 'put_back', 'etcd', 'revert_one:2:far']],
   ['recoveries-standby', 'ordinary', [recovery_sequences, 'go_back:2:interrupted']],
+  ['recoveries-restarts', 'ordinary', [recovery_sequences, 'restart:2', 'restart:3:day']],
   ['recoveries-standby-again', 'release',
     [recovery_sequences, 'takeover', 'takeover:2:interrupted', 'go_back', 'go_back:3:interrupted:day', 'pitr:1:far'], long_plain_run],
   ['recoveries-seeded', 'search', [recovery_sequences, '--seed', '1']],
