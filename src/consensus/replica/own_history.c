@@ -415,9 +415,11 @@ enum replica_verdict replica_peer_history(struct replica *self, uint64_t id,
 {
     struct own_history *own = &self->history;
     const struct membership *members = cluster_members(self);
-    /* A member that a forcing has removed must still get the answer that makes it exit. */
-    if (id == self->member_id || membership_was_removed(members, id))
+    if (id == self->member_id)
         return VERDICT_NONE;
+    /* Without a verdict, the caller gets the answer that makes it exit. */
+    if (membership_was_removed(members, id))
+        return history_removal_binds(&own->known, theirs) ? VERDICT_NONE : VERDICT_OTHER_HISTORY;
     if (theirs->index && has_always_been_alone(self))
         return judge_stranger(self, id, theirs);
     if (!theirs->index && is_alone(self))

@@ -174,6 +174,12 @@ bool histories_are_related(const struct history *a, const struct history *b)
     return a->id && a->id == b->id;
 }
 
+bool history_removal_binds(const struct history *ours, const struct history *theirs)
+{
+    bool is_forced_since = ours->is_forced && (!ours->id || ours->id != theirs->id);
+    return !histories_differ(ours, theirs) || ours->has_leader || is_forced_since;
+}
+
 bool history_dispute(struct history *self, const struct history *other)
 {
     unsigned at = first_contradicted(self, other);

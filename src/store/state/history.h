@@ -88,6 +88,10 @@ void history_truncate(struct history *self, uint64_t last_index);
 bool histories_differ(const struct history *a, const struct history *b);
 /* True only if the two are proven to have begun as one, as those of a member and its clone. */
 bool histories_are_related(const struct history *a, const struct history *b);
+/* True if a member that our history has removed must exit, given the history that it holds. In
+ * another history it may still be a member. So a removal binds there only if our cluster works, or
+ * if we were forced since the two parted. An old image of a disk has neither claim. */
+bool history_removal_binds(const struct history *ours, const struct history *theirs);
 /* Marks our oldest term start that the other history contradicts. Later terms do not displace it,
  * so the proof lasts. Returns true if the mark is new. */
 bool history_dispute(struct history *self, const struct history *other);

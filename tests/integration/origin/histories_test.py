@@ -11,7 +11,7 @@ from harness.findings import Report
 from harness.origins import OTHER_HISTORY, Stopped, jumps_of, keep_copy, restore, roll_back, shown, wait_one_history, write
 from harness.programs import etcdctl
 from harness.snapshots import Tools
-from harness.verdict import leave
+from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 ETCD, ETCDCTL = sys.argv[1:3]
@@ -83,6 +83,35 @@ def majority_rolled_back():
         assert wait_one_history(cluster.start().members) not in (founded, forced)
 
 
-second_founding()
-majority_rolled_back()
+def an_abandoned_branch_removes_nobody():
+    """All go back to before a removal. Then one host starts from a disk that still has it."""
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        stale, removed, third = members = list(cluster.start().members)
+        wait_one_history(members)
+        cluster.halt()
+        for member in members:
+            shutil.copytree(member.dir, member.dir + ".copy")
+        cluster.start()
+        removed.may_exit(0)
+        removed_id = membership.remove(cluster, stale, removed)
+        removed.wait_exit(0)
+        write(stale, 1)
+        cluster.members.append(removed)
+        cluster.halt()
+        shutil.copytree(stale.dir, stale.dir + ".branch")
+        for member in members:
+            roll_back(member)
+        revision = write(wait_leader([removed.start(), third.start()]), 1)
+
+        os.rename(stale.dir + ".branch", stale.dir + ".copy")
+        roll_back(stale)
+        stale.start()
+        wait_for(lambda: not removed.alive() or any(removed_id in line for line in stale.log_lines(OTHER_HISTORY)),
+                 "the old disk answers the member that it has removed")
+        assert write(removed, 1) == revision + 1
+        removed.stop()
+        assert write(removed.start(), 1) == revision + 2
+
+
+run_cases([second_founding, majority_rolled_back, an_abandoned_branch_removes_nobody])
 leave()

@@ -137,6 +137,27 @@ static void a_forced_clone_stays_related(void **ctx)
     assert_true(histories_are_related(&original, &clone));
 }
 
+static void only_a_working_or_forced_branch_removes_members_of_another(void **ctx)
+{
+    for (unsigned was_forced_before = 0; was_forced_before < 2; was_forced_before++) {
+        struct history past = trunk();
+        past.is_forced = was_forced_before;
+        struct history image = past, live = past;
+        apply(&image, 3, 2, "a removal");
+        apply(&live, 3, 2, "a write");
+        assert_true(history_removal_binds(&image, &past));
+        assert_true(history_removal_binds(&image, &(struct history){0})); /* etcd */
+        assert_false(history_removal_binds(&image, &live));
+
+        struct history working = image, forced = image;
+        working.has_leader = true;
+        assert_true(history_removal_binds(&working, &live));
+        forced.is_forced = true;
+        for (forced.id = 0; forced.id < live.id; forced.id++) /* before and after it draws one */
+            assert_true(history_removal_binds(&forced, &live));
+    }
+}
+
 static void replaced_ids_differ_also_after_a_restart(void **ctx)
 {
     struct history restored = {.is_restored = true};
@@ -176,6 +197,7 @@ int main(void)
         cmocka_unit_test(an_id_goes_with_its_entry),
         cmocka_unit_test(a_dispute_outlasts_elections_and_restarts),
         cmocka_unit_test(a_forced_clone_stays_related),
+        cmocka_unit_test(only_a_working_or_forced_branch_removes_members_of_another),
         cmocka_unit_test(replaced_ids_differ_also_after_a_restart),
         cmocka_unit_test(the_text_never_changes),
     };
