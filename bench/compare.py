@@ -39,10 +39,8 @@ import members
 import plain
 import secure
 import proxied
-import renewals
 import space
 import tail
-import undelete
 import upkeep
 import usage
 import users
@@ -66,9 +64,7 @@ MODULES = [
     footprint,
     cost,
     live,
-    renewals,
     archive,
-    undelete,
     doctor,
     failover,
     upkeep,

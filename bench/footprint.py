@@ -1,4 +1,4 @@
-"""What idle members and connections cost, and how fast connections are accepted."""
+"""What idle members and connections cost."""
 import os
 import time
 from functools import partial
@@ -13,12 +13,6 @@ ROWS = [
     Row("rested_cpu_least", "… of a follower", "%", ratio=1 / 4),
     Row("plain_held", "10,000 idle connections of Go's client, after a call: memory each", "KiB", limit=8),
     Row("secure_held", "… with TLS", "KiB", limit=40),
-    Row("plain_accepted", "New connections with one call each", "/s", ratio=3, more_is_better=True),
-    Row("plain_accept_cpu", "… CPU each", "µs"),
-    Row("plain_dial_cpu", "… the client's CPU each, on the same cores", "µs"),
-    Row("secure_accepted", "… with TLS", "/s", ratio=2, more_is_better=True),
-    Row("secure_accept_cpu", "… CPU each", "µs"),
-    Row("secure_dial_cpu", "… the client's CPU each", "µs"),
 ]
 
 CONNECTIONS = 10000
@@ -51,18 +45,5 @@ def group_held(port: str, binary: str, bench: Bench, quick: bool) -> Figures:
             return {port + "_held": (memory_kib(member) - before_kib) / CONNECTIONS}
 
 
-def group_accept(binary: str, bench: Bench, quick: bool) -> Figures:
-    figures = {}
-    for port, folder in (("plain", None), ("secure", certificates(bench))):
-        with Cluster(binary, 1, tls=folder) as cluster:
-            member = cluster.members[0]
-            before_s = member.cpu_seconds()
-            with crowd("reconnect", seconds=2, **port_flags(member)) as report:
-                figures[port + "_accepted"] = report["connections"] / report["seconds"]
-                figures[port + "_dial_cpu"] = report["own_cpu_us"]
-                figures[port + "_accept_cpu"] = (member.cpu_seconds() - before_s) * 1e6 / report["connections"]
-    return figures
-
-
-GROUPS: dict[str, Group] = {"rested": group_rested, "accept": group_accept,
+GROUPS: dict[str, Group] = {"rested": group_rested,
                             "held": partial(group_held, "plain"), "held_tls": partial(group_held, "secure")}

@@ -35,7 +35,6 @@ ROWS = [
     Row("follower_tenfold_rate", "… 10 × 100: throughput", "/s"),
     Row("list_cpu", "10,000 keys × 1 KiB listed: CPU a list", "ms", ratio=0.15),
     Row("list_memory", "… memory above base, 20 at once", "MB", limit=64),
-    Row("long_list_cpu", "100,000 keys × 1 KiB listed: CPU a list", "ms", ratio=0.15),
     Row("million_memory", "1,000,000 keys (64 B, 256 B): memory not backed by files", "MB",
         limit=155),
     Row("million_restart", "… restart to healthy", "s", limit=0.5),
@@ -118,10 +117,6 @@ def list_cpu_ms(binary: str, bench: Bench, keys: int) -> float:
         return report["cpu_us"] / 1e3
 
 
-def group_long_list(binary: str, bench: Bench, quick: bool) -> Figures:
-    return {"long_list_cpu": list_cpu_ms(binary, bench, 100000)}
-
-
 def group_list(binary: str, bench: Bench, quick: bool) -> Figures:
     figures = {"list_cpu": list_cpu_ms(binary, bench, 10000)}
     with Cluster(binary, 1) as cluster:
@@ -170,5 +165,5 @@ def group_million(binary: str, bench: Bench, quick: bool) -> Figures:
 
 GROUPS: dict[str, Group] = {"one": group_one, "three": group_three, "hundred": group_hundred,
                             "single": group_single, "follower": group_follower,
-                            "list": group_list, "long-list": group_long_list,
+                            "list": group_list,
                             "idle": group_idle, "million": group_million}

@@ -1,13 +1,9 @@
 """TLS on the client and peer ports, with certificates at both ends (ECDSA and ECDHE on P-256, TLS 1.3)."""
 import os
-import socket
-import ssl
 import subprocess
-import time
-from concurrent.futures import ThreadPoolExecutor
 
 from crowd import crowd
-from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Member, Row, memory_kib
+from measure import MEGABYTE_KIB, Bench, Cluster, Figures, Group, Row, memory_kib
 
 from harness.certificates import make_certificates
 
@@ -20,40 +16,12 @@ ROWS = [
     Row("tls_range_cpu", "TLS: linearizable Range, CPU a request", "µs", ratio=0.25),
     Row("tls_range_added", "… more than on the member's plain port", "µs"),
     Row("tls_three_rate", "TLS: three members, 1,000 Puts outstanding", "/s", ratio=5, more_is_better=True),
-    Row("tls_handshake_cpu", "TLS: CPU of a new connection with one request", "µs", ratio=0.8),
-    Row("tls_handshake_rate", "… connections made, of 1,000 a second that were due", "/s"),
     *(row for name, count in STORMS.items() for row in (
         Row(name, f"TLS: {count:,} clients with RSA connect at once, until all are served", "s", ratio=1),
         Row(name + "_unserved", "… not served after %d s" % STORM_S_MAX, "clients", limit=0),
         Row(name + "_cpu", "… CPU", "s"),
         Row(name + "_memory", "… memory at the end", "MB"))),
 ]
-
-CONNECTIONS_A_SECOND = 1000
-DIALLERS = 4
-
-
-def connect_at_a_pace(member: Member, folder: str, seconds: int) -> Figures:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # it shares the cores with the server
-    context.set_ecdh_curve("prime256v1")  # whatever the system's openssl.cnf prefers
-    context.load_cert_chain(os.path.join(folder, "root.crt"), os.path.join(folder, "root.key"))
-    host, port = str(member.secure_client).split(":")
-    count, begin, cpu_before = seconds * CONNECTIONS_A_SECOND, time.monotonic(), member.cpu_seconds()
-
-    def connect(number: int) -> None:
-        time.sleep(max(0, begin + number / CONNECTIONS_A_SECOND - time.monotonic()))
-        with socket.create_connection((host, int(port)), 30) as plain:
-            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            with context.wrap_socket(plain) as connection:
-                # Only an answer shows that the server has accepted the certificate.
-                connection.sendall(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
-                assert connection.recv(4096).startswith(b"HTTP/1.1 200")
-
-    with ThreadPoolExecutor(DIALLERS) as pool:
-        list(pool.map(connect, range(count)))
-    return {"tls_handshake_cpu": (member.cpu_seconds() - cpu_before) * 1e6 / count,
-            "tls_handshake_rate": count / (time.monotonic() - begin)}
 
 
 def certificates(bench: Bench) -> str:
@@ -80,12 +48,6 @@ def group_tls(binary: str, bench: Bench, quick: bool) -> Figures:
     return figures
 
 
-def group_handshakes(binary: str, bench: Bench, quick: bool) -> Figures:
-    folder = certificates(bench)
-    with Cluster(binary, 1, tls=folder) as cluster:
-        return connect_at_a_pace(cluster.members[0], folder, bench.seconds)
-
-
 def storm(name: str) -> Group:
     """The keys are RSA, as kubeadm's are. Signing with them keeps the clients' host busy too."""
     def group(binary: str, bench: Bench, quick: bool) -> Figures:
@@ -106,4 +68,4 @@ def storm(name: str) -> Group:
     return group
 
 
-GROUPS: dict[str, Group] = {"tls": group_tls, "handshakes": group_handshakes, **{name: storm(name) for name in STORMS}}
+GROUPS: dict[str, Group] = {"tls": group_tls, **{name: storm(name) for name in STORMS}}

@@ -1,12 +1,14 @@
 #!/usr/bin/python3
-"""Prints a table of what each operation costs Coracle and etcd: through gRPC, JSON, the v2 API and the proxies.
+"""Prints a table of what each operation costs Coracle and etcd: the servers, the proxies, the tools and the C library.
 
-"CPU" is that of the servers, or of the proxy, for one call, with the work that the call leaves behind. "Memory" is the
-peak of their anonymous memory, so it includes what earlier rows left. One client thread calls, and the page cache is
-warm. Rows under 1 ms vary by a third. The seed moves the sizes of values, and numbers of keys from 10,000 on, by up to
-a fifth from what a row's name says.
+"CPU" is that of the servers, the proxy, the tool or the client for one call, with the work that the call leaves behind.
+"Memory" is the peak of their anonymous memory, so it includes what earlier rows left. The page cache is warm, except in
+the group `cold`. Rows under 1 ms vary by a third. The seed moves the sizes of values, and numbers of keys from 10,000
+on, by up to a fifth from what a row's name says. If etcd lacks an operation, its row compares with reading and hashing
+the store's snapshot once, and is counted apart.
 
-The rows are in bench/cells; a new feature gets rows there. It needs Go, and exits with 1 if a row could not be run.
+The rows are in bench/cells; a new feature gets rows there. It needs Go, 3 GB of disk space, and root for the group
+`cold`. It exits with 1 if a row could not be run.
 """
 import argparse
 import json
@@ -32,6 +34,7 @@ class Cell(NamedTuple):
     answer: list[int]
     turns: list[float]
     bystander: list[float]
+    floor: bool
     error: str = ""
 
 
@@ -50,7 +53,9 @@ def line(cell: Cell) -> str:
         return "| %s | | | | | | | failed: %s |" % (cell.name, " ".join(cell.error.split())[:200])
     notes = []
     ours, theirs = cell.answer
-    if abs(ours - theirs) > max(60, 0.1 * max(ours, theirs)):
+    if cell.floor:
+        notes.append("beside one reading of the data")
+    elif abs(ours - theirs) > max(60, 0.1 * max(ours, theirs)):
         notes.append("answers of %d and %d B" % (ours, theirs))
     if any(cell.bystander):
         notes.append("a bystander waits " + " and ".join(map(duration, cell.bystander)))
@@ -58,6 +63,27 @@ def line(cell: Cell) -> str:
     return "| %s | %s | %s | %.2f | %.2f to %.2f | %.2f | %s | %s |" % (
         cell.name, duration(cell.cpu[0]), duration(cell.cpu[1]), ratio(cell.cpu), min(cell.turns), max(cell.turns),
         ratio(cell.elapsed), memory, "; ".join(notes))
+
+
+def coracle_programs(server: str) -> dict[str, str]:
+    """Of a build folder, or of a folder that holds all programs."""
+    folder = os.path.dirname(os.path.abspath(server))
+    paths = {name: os.path.join(folder, name) for name in ("etcdctl", "etcdutl", "etcd-backup")}
+    return paths | {"etcd": os.path.abspath(server), "etcd-v2": os.path.abspath(server), "etcdctl-v2": paths["etcdctl"],
+                    "library-calls": os.path.join(folder, "../../bench/library-calls")}
+
+
+def other_programs(server: str | None, v2_server: str | None) -> dict[str, str]:
+    """A server's tools are those beside it, or else those of etcd 3.7."""
+    def tool(name: str, beside: str, default: str) -> str:
+        path = os.path.join(os.path.dirname(beside), name)
+        return path if os.path.exists(path) else str(foreign.build(default))
+
+    server = os.path.abspath(server or foreign.etcd("3.7"))
+    v2_server = os.path.abspath(v2_server or foreign.etcd("3.3"))
+    return {"etcd": server, "etcdctl": tool("etcdctl", server, "etcdctl-3.7"),
+            "etcdutl": tool("etcdutl", server, "etcdutl-3.7"), "etcd-v2": v2_server,
+            "etcdctl-v2": os.path.join(os.path.dirname(v2_server), "etcdctl")}
 
 
 def main() -> int:
@@ -71,8 +97,8 @@ def main() -> int:
     parser.add_argument("--bystander", action="store_true", help="also time another client's reads; their CPU counts")
     args = parser.parse_args()
     command = [foreign.build("cells"), "-rows=" + args.rows, "-seed=%d" % args.seed, "-turns=%d" % args.turns,
-               "-bystander=%s" % args.bystander, "-v2=%s" % (args.other_v2 or foreign.etcd("3.3")),
-               args.ours, args.other or foreign.etcd("3.7")]
+               "-bystander=%s" % args.bystander, json.dumps(coracle_programs(args.ours)),
+               json.dumps(other_programs(args.other, args.other_v2))]
     cells = []
     print(HEADER)
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
@@ -80,10 +106,13 @@ def main() -> int:
         for text in process.stdout:
             cells.append(Cell(**json.loads(text)))
             print(line(cells[-1]), flush=True)
-    ratios = [ratio(cell.cpu) for cell in cells if not cell.error]
-    failed = len(cells) - len(ratios)
+    ratios = [ratio(cell.cpu) for cell in cells if not cell.error and not cell.floor]
+    floors = [ratio(cell.cpu) for cell in cells if not cell.error and cell.floor]
+    failed = len(cells) - len(ratios) - len(floors)
     print("\nSeed %d. Of %d operations, %d cost more than half of etcd's CPU time, and %d more than all. %d failed."
           % (args.seed, len(ratios), sum(r > 0.5 for r in ratios), sum(r > 1 for r in ratios), failed))
+    if floors:
+        print("%d more, which etcd lacks, cost up to %.0f readings of their data." % (len(floors), max(floors)))
     return int(process.returncode != 0 or not cells or failed > 0)
 
 

@@ -1,7 +1,8 @@
-// Cells measures what each operation costs two servers, in short alternating turns.
+// Cells measures what each operation costs two implementations of etcd, in short alternating turns.
 //
-//	cells [-rows REGEXP] [-seed N] [-v2 ETCD] [-turns N] [-bystander] OURS THEIRS
+//	cells [-rows REGEXP] [-seed N] [-turns N] [-bystander] OURS THEIRS
 //
+// OURS and THEIRS are JSON objects with the paths of their programs, by the names that ../sweep.py gives.
 // It prints one line of JSON for each row, which ../sweep.py turns into a table. Answers of unary
 // calls are counted and not decoded, so that the elapsed time is the server's and the transport's.
 package main
@@ -24,7 +25,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -38,16 +38,19 @@ import (
 
 var (
 	rowsFlag  = flag.String("rows", "", "only the rows that match")
-	v2Flag    = flag.String("v2", "", "an etcd that has the v2 API")
 	turnsFlag = flag.Int("turns", 4, "turns of each side")
 	turnFlag  = flag.Duration("turn", 40*time.Millisecond, "CPU time of the slower side's turn")
 	byFlag    = flag.Bool("bystander", false, "also time another client's small reads; its CPU is then included")
+	callsFlag = flag.String("calls", "", "be the Go twin of ../library_calls.c, at this endpoint")
 	seedFlag  = flag.Int64("seed", 1, "varies the sizes, and the order of the keys")
 	wanted    *regexp.Regexp
 	ctx       = context.Background()
 	lastPort  atomic.Int32
 	scratch   string
 )
+
+// A row ends after one turn if that took this much CPU time for each of -turns.
+const longTurn = 250 * time.Millisecond
 
 func must[T any](v T, err error) T { check(err); return v }
 func check(err error) {
@@ -73,8 +76,12 @@ func address() string {
 // A side is the processes of one implementation, and a client of them.
 type side struct {
 	bin, dir, addr string
-	addrs          []string
+	addrs, env     []string
+	programs       map[string]string
+	ours, theirs   *side
 	all, measured  []*exec.Cmd
+	measuredLock   sync.Mutex    // against observe
+	exited         time.Duration // the CPU time of measured processes that have exited
 	cli            *clientv3.Client
 	closers        []func()
 	num            map[string]int64
@@ -83,14 +90,7 @@ type side struct {
 }
 
 func (s *side) spawn(args ...string) *exec.Cmd {
-	c := exec.Command(s.bin, args...)
-	log := must(os.Create(filepath.Join(s.dir, fmt.Sprint("log", len(s.all)))))
-	defer log.Close()
-	c.Stdout, c.Stderr, c.Dir = log, log, s.dir
-	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	check(c.Start())
-	s.all = append(s.all, c)
-	return c
+	return s.launch(exec.Command(s.bin, args...))
 }
 
 func awaitPort(addr string) {
@@ -153,7 +153,8 @@ func (s *side) awaitLeader() {
 
 func (s *side) next(name string) int64 { s.num[name]++; return s.num[name] }
 
-func (s *side) cpu() (sum time.Duration) {
+func (s *side) cpu() time.Duration {
+	sum := s.exited
 	for _, c := range s.measured {
 		var t unix.Timespec
 		check(unix.ClockGettime(int32(^c.Process.Pid<<3|2), &t))
@@ -162,12 +163,24 @@ func (s *side) cpu() (sum time.Duration) {
 	return sum
 }
 
+// memoryOf includes the children, in which a drill works.
+func memoryOf(pid string) (sum int64) {
+	text, _ := os.ReadFile("/proc/" + pid + "/status")
+	if _, rest, ok := strings.Cut(string(text), "RssAnon:"); ok {
+		sum = must(strconv.ParseInt(strings.Fields(rest)[0], 10, 64)) << 10
+	}
+	children, _ := os.ReadFile("/proc/" + pid + "/task/" + pid + "/children")
+	for child := range strings.FieldsSeq(string(children)) {
+		sum += memoryOf(child)
+	}
+	return sum
+}
+
 func (s *side) memory() (sum int64) {
+	s.measuredLock.Lock()
+	defer s.measuredLock.Unlock()
 	for _, c := range s.measured {
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.Process.Pid))
-		if _, rest, ok := strings.Cut(string(text), "RssAnon:"); ok {
-			sum += must(strconv.ParseInt(strings.Fields(rest)[0], 10, 64)) << 10
-		}
+		sum += memoryOf(strconv.Itoa(c.Process.Pid))
 	}
 	return sum
 }
@@ -186,6 +199,9 @@ func (s *side) busy() bool {
 
 // settle waits for the work that a write leaves behind: both servers flush after 100 ms.
 func (s *side) settle() {
+	if len(s.measured) == 0 {
+		return
+	}
 	time.Sleep(90 * time.Millisecond)
 	for range 200 {
 		before := s.cpu()
@@ -310,6 +326,7 @@ type row struct {
 	prepare func(*side) // before each turn; a turn is then one call
 	op      func(*side) int
 	after   func(*side) // at the end of the row
+	floor   bool        // etcd has no such operation, so their side does the least that it could take
 }
 
 func (g *rig) row(name string, op func(*side) int) { g.run(name, row{op: op}) }
@@ -329,12 +346,13 @@ type result struct {
 	Answer    [2]int     `json:"answer"`
 	Turns     []float64  `json:"turns"`
 	Bystander [2]float64 `json:"bystander"`
+	Floor     bool       `json:"floor"`
 }
 
 func (g *rig) both(f func(*side)) { parallel(2, 2, func(i int) { f(g.sides[i]) }) }
 
 func (g *rig) run(name string, r row) {
-	out := result{Name: g.name + "/" + name}
+	out := result{Name: g.name + "/" + name, Floor: r.floor}
 	if !wanted.MatchString(out.Name) {
 		return
 	}
@@ -381,7 +399,7 @@ func (g *rig) run(name string, r row) {
 	var cpu, elapsed, waits [2][]float64
 	var began [2]time.Duration
 	closeTurn := func(i int) { cpu[i] = append(cpu[i], (g.sides[i].cpu()-began[i]).Seconds()/float64(calls)) }
-	for t := range turns {
+	for t := 0; t < turns; t++ {
 		if r.prepare != nil {
 			g.both(func(s *side) { r.prepare(s); s.settle() })
 		}
@@ -400,6 +418,9 @@ func (g *rig) run(name string, r row) {
 		}
 		if r.prepare != nil || t == turns-1 {
 			g.both(func(s *side) { s.settle(); closeTurn(slices.Index(g.sides[:], s)) })
+		}
+		if r.prepare != nil && cpu[0][t]+cpu[1][t] > (time.Duration(*turnsFlag)*longTurn).Seconds() {
+			turns = t + 1
 		}
 	}
 	for i := range 2 {
@@ -451,11 +472,14 @@ func (s *side) observe(peak *int64, waits *[]float64) (stop func()) {
 	return func() { close(done); wg.Wait() }
 }
 
-func play(name string, ours, theirs string, f func(*rig)) {
+func play(name string, programs [2]map[string]string, f func(*rig)) {
 	g := &rig{name: name}
-	for i, bin := range []string{ours, theirs} {
-		g.sides[i] = &side{bin: must(filepath.Abs(bin)), dir: must(os.MkdirTemp(scratch, name)), num: map[string]int64{}, obj: map[string]any{},
+	for i, paths := range programs {
+		g.sides[i] = &side{bin: paths["etcd"], programs: paths, dir: must(os.MkdirTemp(scratch, name)), num: map[string]int64{}, obj: map[string]any{},
 			web: &http.Client{Timeout: 5 * time.Minute, Transport: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: 200}}}
+	}
+	for _, s := range g.sides {
+		s.ours, s.theirs = g.sides[0], g.sides[1]
 	}
 	f(g)
 	for _, s := range g.sides {
@@ -472,6 +496,10 @@ func play(name string, ours, theirs string, f func(*rig)) {
 
 func main() {
 	flag.Parse()
+	if *callsFlag != "" {
+		serveCalls(*callsFlag)
+		return
+	}
 	if flag.NArg() != 2 {
 		fmt.Fprintln(os.Stderr, "usage: cells [flags] OURS THEIRS")
 		os.Exit(2)
@@ -480,14 +508,12 @@ func main() {
 	smallPut.Value = value(0, 256)
 	scratch = must(os.MkdirTemp("", "cells"))
 	defer os.RemoveAll(scratch)
+	var programs [2]map[string]string
+	for i := range programs {
+		check(json.Unmarshal([]byte(flag.Arg(i)), &programs[i]))
+	}
 	for _, group := range groups() {
-		theirs := flag.Arg(1)
-		if group.name == "v2" {
-			if theirs = *v2Flag; theirs == "" {
-				continue
-			}
-		}
-		play(group.name, flag.Arg(0), theirs, group.rows)
+		play(group.name, programs, group.rows)
 	}
 }
 
@@ -502,5 +528,9 @@ func groups() []group {
 		{"auth", logins("")}, {"jwt-RS256", logins("RS256")}, {"jwt-ES256", logins("ES256")},
 		{"tls-rsa", handshakes("rsa", false)}, {"tls-ecdsa", handshakes("ecdsa", false)},
 		{"mtls-rsa", handshakes("rsa", true)}, {"mtls-ecdsa", handshakes("ecdsa", true)},
-		{"http", web}, {"v2", v2}, {"grpc-proxy", proxies("grpc-proxy")}, {"gateway", proxies("gateway")}}
+		{"http", web}, {"v2", v2}, {"grpc-proxy", proxies("grpc-proxy")}, {"gateway", proxies("gateway")},
+		{"threads", threads}, {"cold", cold}, {"library", library}, {"etcdctl", shortCommands}, {"etcdctl-v2", v2Commands},
+		{"output-small", output(smallValues)}, {"output-large", output(largeValues)},
+		{"files-small", files(smallValues)}, {"files-large", files(largeValues)},
+		{"backup-small", backups(smallValues)}, {"backup-large", backups(largeValues)}}
 }

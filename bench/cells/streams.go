@@ -29,6 +29,21 @@ func renewOnce(s *side) int {
 	return 0
 }
 
+// renewMany is a row in which one stream renews 3,000 leases at once, as etcd's Go client does.
+func renewMany(g *rig) {
+	const leases = 3000
+	g.step(func(s *side) {
+		parallel(leases, 200, func(i int) { s.call("Lease/LeaseGrant", &pb.LeaseGrantRequest{ID: int64(i + 1), TTL: 3000}) })
+	})
+	g.row("3,000 renewals on one stream", func(s *side) int {
+		c, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		renewals := must(pb.NewLeaseClient(s.cli.ActiveConnection()).LeaseKeepAlive(c))
+		exchange(leases, func(i int) { check(renewals.Send(&pb.LeaseKeepAliveRequest{ID: int64(i + 1)})) }, func() { must(renewals.Recv()) })
+		return 0
+	})
+}
+
 func leases(g *rig) {
 	g.step(func(s *side) { s.plain(1); s.num["lease"] = s.grant(3000); s.fill("/l/", 3, 64, s.num["lease"]) })
 	ttl := func(s *side) int {
@@ -54,6 +69,7 @@ func leases(g *rig) {
 		parallel(20000-len(must(s.cli.Leases(ctx)).Leases), 200, func(i int) { s.grant(int64(3000 + i*7919%1000)) })
 	})
 	g.unary("Leases, 20k", "Lease/LeaseLeases", &pb.LeaseLeasesRequest{})
+	renewMany(g)
 }
 
 func locks(g *rig) {
@@ -105,17 +121,18 @@ func (w stream) cancel(id int64) {
 }
 
 // exchange sends n requests while it reads n answers.
-func (w stream) exchange(n int, send func(i int)) {
+func exchange(n int, send func(i int), receive func()) {
 	parallel(2, 2, func(job int) {
 		for i := range n {
 			if job == 0 {
 				send(i)
 			} else {
-				must(w.Recv())
+				receive()
 			}
 		}
 	})
 }
+func (w stream) exchange(n int, send func(i int)) { exchange(n, send, func() { must(w.Recv()) }) }
 func (w stream) events(n int) (got int) {
 	for got < n {
 		r := must(w.Recv())
@@ -244,6 +261,7 @@ func three(g *rig) {
 			return s.call("Lease/LeaseTimeToLive", &pb.LeaseTimeToLiveRequest{ID: s.num["lease"], Keys: keys})
 		})
 	}
+	renewMany(g)
 }
 
 // The CPU of the proxy alone, before a member of its own kind.

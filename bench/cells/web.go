@@ -103,19 +103,24 @@ func web(g *rig) {
 	g.row("/metrics, gzip", func(s *side) int { return s.http("GET", "/metrics", nil, "Accept-Encoding", "gzip") })
 }
 
+func form(size int) []byte { return append([]byte("value="), value(0, size)...) }
+
+func (s *side) fillV2(dir string, n int) {
+	parallel(n, 50, func(i int) { s.http("PUT", fmt.Sprintf("/v2/keys/%s/%d/k%d", dir, i%100, i), form(100)) })
+}
+
+func (s *side) startV2() {
+	s.bin = s.programs["etcd-v2"]
+	s.members(1, "http", "--enable-v2")
+	time.Sleep(1500 * time.Millisecond)
+	s.http("PUT", "/v2/keys/one", form(100))
+	s.http("PUT", "/v2/keys/large", form(100000))
+	s.http("PUT", "/v2/keys/a/b/c/d/e/f/g/h", form(100))
+	s.fillV2("tree", 10000)
+}
+
 func v2(g *rig) {
-	form := func(size int) []byte { return append([]byte("value="), value(0, size)...) }
-	fill := func(s *side, dir string, n int) {
-		parallel(n, 50, func(i int) { s.http("PUT", fmt.Sprintf("/v2/keys/%s/%d/k%d", dir, i%100, i), form(100)) })
-	}
-	g.step(func(s *side) {
-		s.members(1, "http", "--enable-v2")
-		time.Sleep(1500 * time.Millisecond)
-		s.http("PUT", "/v2/keys/one", form(100))
-		s.http("PUT", "/v2/keys/large", form(100000))
-		s.http("PUT", "/v2/keys/a/b/c/d/e/f/g/h", form(100))
-		fill(s, "tree", 10000)
-	})
+	g.step((*side).startV2)
 	add := func(name, method, path string, body []byte) {
 		g.row(name, func(s *side) int { return s.http(method, "/v2/"+path, body) })
 	}
@@ -133,7 +138,7 @@ func v2(g *rig) {
 	add("refresh a TTL", "PUT", "keys/one?ttl=600&refresh=true&prevExist=true", nil)
 	add("compare and swap", "PUT", "keys/one?prevValue="+string(value(0, 100)), form(100))
 	add("append in order", "POST", "keys/queue", form(100))
-	g.row("1,000 sets, 50 at once", func(s *side) int { fill(s, "tree", 1000); return 0 })
+	g.row("1,000 sets, 50 at once", func(s *side) int { s.fillV2("tree", 1000); return 0 })
 	g.row("an event to 50 waiting watchers", func(s *side) int {
 		waiting := many(50, func(int) *http.Response { return s.open("GET", "/v2/keys/w?wait=true", nil) })
 		s.http("PUT", "/v2/keys/w", form(100))
@@ -147,13 +152,13 @@ func v2(g *rig) {
 		r := s.open("PUT", "/v2/keys/mark", form(1))
 		s.obj["index"] = r.Header.Get("X-Etcd-Index")
 		r.Body.Close()
-		fill(s, "tree", 900)
+		s.fillV2("tree", 900)
 		s.http("PUT", "/v2/keys/late/k", form(100))
 	})
 	g.row("wait from 900 changes ago", func(s *side) int {
 		return s.http("GET", fmt.Sprint("/v2/keys/late?wait=true&recursive=true&waitIndex=", s.obj["index"]), nil)
 	})
-	g.once("delete a folder of 5,000 keys", func(s *side) { fill(s, "gone", 5000) },
+	g.once("delete a folder of 5,000 keys", func(s *side) { s.fillV2("gone", 5000) },
 		func(s *side) int { return s.http("DELETE", "/v2/keys/gone?recursive=true", nil) })
 	add("set 100 KB", "PUT", "keys/large", form(100000))
 	add("members", "GET", "members", nil)
@@ -166,6 +171,6 @@ func v2(g *rig) {
 			}
 		})
 		add(fmt.Sprintf("set, beside %d idle watchers of other keys", n), "PUT", "keys/one", form(100))
-		g.row(fmt.Sprintf("200 sets, 50 at once, beside %d idle watchers", n), func(s *side) int { fill(s, "tree", 200); return 0 })
+		g.row(fmt.Sprintf("200 sets, 50 at once, beside %d idle watchers", n), func(s *side) int { s.fillV2("tree", 200); return 0 })
 	}
 }

@@ -1,7 +1,7 @@
 // Command crowd loads members with many watchers, connections or callers, for the benchmarks. It
 // prints its figures as one line of JSON, and keeps its connections until its standard input ends.
 //
-//	crowd -endpoint HOST:PORT[,…] [FLAG…] fan-out|one-stream|history|hold|reconnect|storm|puts|gets|kubernetes
+//	crowd -endpoint HOST:PORT[,…] [FLAG…] fan-out|one-stream|history|hold|storm|kubernetes
 package main
 
 import (
@@ -21,12 +21,11 @@ import (
 )
 
 var (
-	endpoint = flag.String("endpoint", "", "the member's HOST:PORT; for puts, gets and kubernetes a list")
-	pids     = flag.String("pids", "", "the members whose CPU is measured by puts, gets and kubernetes")
+	endpoint = flag.String("endpoint", "", "the member's HOST:PORT; for kubernetes a list")
+	pids     = flag.String("pids", "", "the members whose CPU is measured by kubernetes")
 	identity = flag.String("identity", "", "use TLS, with the files IDENTITY.crt and IDENTITY.key")
 	count    = flag.Int("count", 10000, "watchers, revisions or connections")
 	callers  = flag.Int("callers", 50, "calls at once")
-	keys     = flag.Int("keys", 10000, "different keys, named as etcd-bench names them")
 	rate     = flag.Int("rate", 10, "Puts a second; for kubernetes, calls")
 	total    = flag.Int("total", 500, "Puts of one-stream, a multiple of the callers")
 	seconds  = flag.Int("seconds", 5, "how long the load lasts")
@@ -82,11 +81,11 @@ func percentiles(times []time.Duration) figures {
 
 func main() {
 	flag.Parse()
-	loads := map[string]func() figures{"fan-out": fanOut, "history": history, "hold": hold, "reconnect": reconnect,
-		"storm": storm, "puts": puts, "gets": gets, "kubernetes": kubernetes, "one-stream": oneStream}
+	loads := map[string]func() figures{"fan-out": fanOut, "history": history, "hold": hold,
+		"storm": storm, "kubernetes": kubernetes, "one-stream": oneStream}
 	load := loads[flag.Arg(0)]
 	if load == nil || *endpoint == "" {
-		log.Fatal("usage: crowd -endpoint HOST:PORT [FLAG…] fan-out|one-stream|history|hold|reconnect|storm|puts|gets|kubernetes")
+		log.Fatal("usage: crowd -endpoint HOST:PORT [FLAG…] fan-out|one-stream|history|hold|storm|kubernetes")
 	}
 	time.AfterFunc(5*time.Minute, func() { log.Fatal("timed out") })
 	must(os.Stdout.Write(append(must(json.Marshal(load())), '\n')))
