@@ -147,7 +147,7 @@ class Member:
         with open(self.log_path, "ab") as log:
             output = log if output is None else output
             self.process = Process(self.args(), stdout=output, stderr=output, env=clean_environment() | self.environment,
-                                   **{"stdin": subprocess.DEVNULL} | more)
+                                   **{"stdin": subprocess.DEVNULL, "cwd": getattr(self.cluster, "cwd", None)} | more)
         self.theirs = is_go_program(self.binary)
         if self not in started:
             started.append(self)
@@ -283,6 +283,7 @@ class Cluster:
     tls = a folder of make_certificates(). Members then speak TLS among themselves, and each has an https port,
     `secure_client`, beside its plain one. Both ends show certificates."""
     tls = None
+    cwd = None  # of the members
 
     def __init__(self, binary, members=1, flags=(), token="tests", keep=False, tls=None):
         self.tls = tls or self.tls
