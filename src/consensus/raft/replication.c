@@ -110,7 +110,7 @@ bool raft_peer_gets_entries(const struct raft *self, uint64_t peer)
 {
     const struct raft_progress *progress = raft_tracker_peek(&self->tracker, peer);
     return progress && progress->state == RAFT_REPLICATE && !is_left_out(self, progress) &&
-           !raft_inflights_full(&progress->inflights);
+           (!raft_inflights_full(&progress->inflights) || BUG(full_window_counts));
 }
 
 static bool next_is_withheld(const struct raft *self, const struct raft_progress *peer)

@@ -1,5 +1,6 @@
 #include "api/propose.h"
 
+#include "base/bug.h"
 #include "index/span.h"
 #include "state/request.h"
 #include "wire/numbers.h"
@@ -71,7 +72,7 @@ static err judge_again(struct request *request, const struct stale_kind *kind, s
  * of roles then overtakes it. Fails: with the error for the client. */
 static err repeat(struct request *request, struct bytes entry)
 {
-    if (request->proposal.repeats++ == REPEATS_MAX)
+    if (request->proposal.repeats++ == REPEATS_MAX || BUG(stale_write_fails))
         return ERR_AUTH_OLD_REVISION;
     for (size_t i = 0; i < sizeof(stale_kinds) / sizeof(stale_kinds[0]); i++) {
         struct wire_field body = wire_field_find(entry, stale_kinds[i].field, WIRE_BYTES);

@@ -4,6 +4,7 @@
  * request that waits for its client holds none: a call whose message has not arrived, an idle
  * stream, an answer that the client does not read. So credit always comes back without any client's
  * help, and stalled clients cannot block the calls that wait for it. */
+#include "base/bug.h"
 #include "base/check.h"
 #include "front/admission_rule.h"
 #include "front/front_internal.h"
@@ -148,7 +149,7 @@ static enum admission_choice choose_for_body(const struct request *request)
 
 err admission_offer_body(struct request *request, struct bytes body, request_input_fn *serve)
 {
-    if (body.len <= TINY_MESSAGE_BYTES || body.len > WAITING_BODY_BYTES)
+    if (body.len <= TINY_MESSAGE_BYTES || body.len > WAITING_BODY_BYTES || BUG(bodies_take_no_turn))
         return OK;
     request_set_credit(request, CREDIT_NONE);
     request->message_bytes = body.len;

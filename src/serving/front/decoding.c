@@ -2,6 +2,7 @@
  * decoded before anybody knows who sent it. */
 #include "front/front_internal.h"
 
+#include "base/bug.h"
 #include "observe/audit_log.h"
 #include "wire/measure.h"
 
@@ -44,6 +45,8 @@ static err check_txn(struct request *request, struct bytes input)
 
 err decoding_check(struct request *request, struct bytes input)
 {
+    if (BUG(txn_unmeasured))
+        return OK;
     err e = input.len >= MEASURED_BYTES_MIN && is_txn(request) ? check_txn(request, input) : OK;
     if (e.code && audit_log_record_bytes) { /* the record names the caller, if there is one */
         (void)access_check(request, front_view(request->front), AUTH_RULE_ANYBODY, NULL).code;

@@ -1,5 +1,6 @@
 #include "front/turns.h"
 
+#include "base/bug.h"
 #include "base/check.h"
 
 /* Large messages that are uploaded together are complete in any order. They wait in the order of
@@ -68,7 +69,7 @@ struct turn *turns_next(const struct turns *self)
 {
     if (turns_empty(self))
         return NULL;
-    if (self->age_lead_bytes <= 0)
+    if (self->age_lead_bytes <= 0 || BUG(credit_by_age))
         return LIST_ENTRY(self->by_age.next, struct turn, by_age);
     const struct list *class = self->classes;
     while (list_empty(class))

@@ -10,7 +10,9 @@ import argparse
 import collections
 import concurrent.futures
 import dataclasses
+import os
 import re
+import shlex
 import subprocess
 import tempfile
 from pathlib import Path
@@ -24,6 +26,10 @@ from harness.programs import need
 from harness.verdict import fail, skip_part
 
 ROUNDS = 3
+# The row of base/load_bug_table.h that each named plan must find.
+PLANTED = {"role-change": "stale_write_fails", "import": "credit_by_age", "small-txns": "credit_by_age",
+           "hung-follower": "full_window_counts", "json-crowd": "bodies_take_no_turn", "oversized": "txn_unmeasured",
+           "nested": "txn_unmeasured"}
 
 # `server` is a function, because a run without failures needs no other program. `rows` is a pattern.
 Reference = collections.namedtuple("Reference", "name server plan rows")
@@ -75,11 +81,18 @@ def findings_of(args, name, plan):
     return []
 
 
+def with_planted_bug(args, name):
+    server = args.keep / (name + ".sh")
+    server.write_text('#!/bin/sh\nCORACLE_BUG=%s exec %s "$@"\n' % (PLANTED[name], shlex.quote(os.path.abspath(args.etcd))))
+    server.chmod(0o755)
+    return argparse.Namespace(**vars(args) | {"etcd": str(server)})
+
+
 def judge(args, name, plan):
     """False if the plan could not be played."""
     say("%s: %s" % (name, plan))
     try:
-        findings = findings_of(args, name, plan)
+        findings = findings_of(with_planted_bug(args, name) if args.planted else args, name, plan)
     except Starved:
         skip_part("the machine is too busy for " + name)
         return False
@@ -89,9 +102,9 @@ def judge(args, name, plan):
             return True
         findings = [str(error)]
     lines = "".join("\n  " + finding for finding in findings)
-    if args.find_in and not findings:
-        fail("%s shows nothing in %s" % (name, args.find_in))
-    elif findings and not args.find_in:
+    if args.planted and not findings:
+        fail("%s does not find %s" % (name, PLANTED[name]))
+    elif findings and not args.planted:
         fail("%s fails: %s%s" % (name, plan, lines))
     else:
         say("ok " + name + lines)
@@ -125,7 +138,7 @@ def main(scratch):
     parser.add_argument("--seed", type=int, default=0, help="is added to the seeds")
     parser.add_argument("--print", action="store_true", help="only print the plans")
     parser.add_argument("--previous", help="the server of the previous release, if it is built already")
-    parser.add_argument("--find-in", metavar="RELEASE", help="of harness/foreign.py; each plan must fail on it")
+    parser.add_argument("--planted", action="store_true", help="each plan must find its bug, in a build with -Dbugs=true")
     parser.add_argument("--rounds", type=int, default=ROUNDS, help="that confirm a finding")
     parser.add_argument("--at-once", type=int, default=1, help="plans; etcd can take 6 GB of memory for one")
     parser.add_argument("--keep", type=Path, default=scratch, help="a folder for outcomes and logs")
@@ -138,8 +151,6 @@ def main(scratch):
     need_namespaces()
     need("nsenter")
     foreign.program("go-loads")
-    if args.find_in:
-        args.etcd = args.previous = foreign.program(args.find_in) + "/etcd"
     args.limit = kind_of_limit(args.etcd)
     with concurrent.futures.ThreadPoolExecutor(args.at_once) as pool:
         expect_most_played(sum(pool.map(lambda name: judge(args, name, plans[name]), plans)), len(plans))

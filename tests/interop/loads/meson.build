@@ -7,6 +7,6 @@ process_tests += [
   ['loads-sanitized', 'essential', loads + ['566'], {'timeout': 900}],
   ['loads-named', 'ordinary', loads + loads_named + ['grpc-crowd'], {'build': 'plain', 'timeout': 900}],
   ['loads-few-seeds', 'ordinary', loads + ['2-4'], {'build': 'plain', 'timeout': 900}],
-  ['loads-finds-faults', 'release', loads + loads_named + ['--find-in=coracle-3c01424'], loads_long],
+  ['loads-finds-faults', 'release', loads + loads_named + ['--planted'], loads_long + {'build': 'bugs'}],
   ['loads-seeds', 'search', loads + ['1-30'], loads_long],
 ]
