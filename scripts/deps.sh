@@ -48,7 +48,6 @@ case $system in
     release="prometheus patroni postgresql python3-etcd buildah apt-utils gnupg zsh fish debootstrap
         createrepo-c dnf cron openssh-client qemu-system-x86 qemu-utils kmod cpio xz-utils"
     [ "$system" = "ubuntu 24.04" ] || release="$release firefox-esr"
-    release="$release libisal-dev libjson-c-dev" # for building earlier releases
     ;;
 "fedora "*)
     manager=dnf

@@ -20,11 +20,11 @@ subdir('fuzz')
 #
 #   topics   further topics of the row, beyond the words of its name
 #   fronts   the members' client threads, if the test depends on them; otherwise a seed picks (harness/client_threads.py)
-#   build    'plain' for a test that cannot run under the address sanitizer, 'threads' for the thread sanitizer
+#   build    'plain' for a test that cannot run under the address sanitizer, 'threads' for the thread sanitizer,
+#            'bugs' for the planted bugs
 #   alone    true if no other test may run beside it
 #   room     for a row of the release tier that its neighbours disturb. 'share': its load counts as at least 70 % of a
 #            processor. 'processor': only idle rows run beside it, and none outside scripts/test.sh --release
-#   rotates  true if scripts/test.sh --release takes the row only with every fourth CORACLE_TEST_SEED
 #   patch    true for a row of the release tier that even a patch release must pass (scripts/test.sh --patch)
 #   timeout  seconds; it only ends a hang, and scripts/test.sh allows four times as many
 #   env      more variables
@@ -56,8 +56,7 @@ foreach kind : ['integration', 'interop']
       topics += 'topic-' + topic
     endforeach
     test(row[0], debian_python, args: row[2],
-      suite: [kind, tier] + topics + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []) + room
-        + (options.get('rotates', false) ? ['rotates'] : []),
+      suite: [kind, tier] + topics + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []) + room,
       env: harness_path + fronts + options.get('env', {}),
       timeout: options.get('timeout', tier in ['release', 'search'] ? 450 : 240),
       is_parallel: not alone, priority: alone ? -1 : 0,

@@ -23,8 +23,6 @@ from tiers import ESSENTIAL_TIERS, FULL_TIERS, ROOT, TIERS, Test, tests_of
 from times import Times, by_load, demand, print_plan, read_times
 
 BUILD_SCRIPT = "scripts/build-for-tests.sh"
-# No multiple of three, or a row would meet the same number of client threads at each of its turns.
-ROTATION_SEEDS = 4
 SANITIZER_OPTIONS = {
     "ASAN_OPTIONS": "halt_on_error=1:abort_on_error=1:detect_leaks=1",
     "UBSAN_OPTIONS": "halt_on_error=1:abort_on_error=1:print_stacktrace=1",
@@ -73,13 +71,6 @@ def builds_of(test: Test, options: argparse.Namespace) -> Set[str]:
     return test.builds() & {"asan"} if options.run == "essential" else test.builds()
 
 
-def resting_rows(known: list[Test], options: argparse.Namespace) -> list[str]:
-    """The rows that rotate, and whose turn it is not. A run of a topic takes all of its rows."""
-    names = sorted(test.name for test in known if "rotates" in test.suites and is_whole_release(options))
-    seed = int(os.environ.get("CORACLE_TEST_SEED") or 0)
-    return [name for number, name in enumerate(names) if (number - seed) % ROTATION_SEEDS]
-
-
 def with_case(tests: list[Test], name: str) -> list[Test]:
     """If rows divide a script's cases among them by their arguments, only those that name the case."""
     having = [test for test in tests if test.has_case(name)]
@@ -90,8 +81,7 @@ def with_case(tests: list[Test], name: str) -> list[Test]:
 def chosen_tests(known: list[Test], options: argparse.Namespace, times: Times) -> list[Test]:
     """The parts take about equally long. Tiers without measured times are dealt like cards, the longest tests first."""
     number, count = options.part
-    resting = resting_rows(known, options)
-    tests = [test for test in known if builds_of(test, options) and test.name not in resting]
+    tests = [test for test in known if builds_of(test, options)]
     tests = with_case(tests, options.case) if options.case else tests
     if options.run == "release":
         costs = {test.name: sum(busy_s(demand(test, kind, times)) for kind in sorted(builds_of(test, options)))
@@ -158,7 +148,6 @@ def prepare(options: argparse.Namespace, tally: Tally, times: Times) -> list[Job
     if options.case and not wanted:
         print(f"no test of this run has a case {options.case}; try --release", file=sys.stderr)
         sys.exit(2)
-    print_list("left to other values of CORACLE_TEST_SEED", resting_rows(known, options))
     for kind in sorted({kind for test in wanted for kind in builds_of(test, options)}):
         chosen = {test.name: test for test in wanted if kind in builds_of(test, options)}
         targets = {target for test in chosen.values() for target in test.targets}

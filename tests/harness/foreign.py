@@ -1,4 +1,4 @@
-"""Programs that others wrote, and our own older releases: what tests compare with.
+"""Programs that others wrote, and our own previous release: what tests compare with.
 
     python3 -m harness.foreign essential|ordinary|all|NAME...     builds them ahead of the tests
 
@@ -13,7 +13,6 @@ import hashlib
 import os
 import platform
 import re
-import shlex
 import shutil
 import subprocess
 import sys
@@ -222,29 +221,24 @@ def guest_image(variant):
     return Recipe(build, ".", lambda: script.read_bytes() + (ROOT / "scripts/building/packages.txt").read_bytes(), False)
 
 
-def lend_libraries(tree):
-    """To the sources of an earlier release. Up to 0.6.0, their own script refuses an llhttp that Debian has updated."""
-    os.symlink(STORE.parent, Path(tree, ".deps"))
-    for script in Path(tree).glob("scripts/**/llhttp.sh"):
-        script.write_text('#!/bin/sh\nexec %s "$@"\n' % shlex.quote(str(ROOT / "scripts/building/llhttp.sh")))
+def unpack_previous(folder):
+    """The previous release's sources, with this tree's libraries."""
+    require("git")
+    archive = subprocess.run(["git", "-C", ROOT, "archive", PREVIOUS_COMMIT], capture_output=True)
+    if archive.returncode:
+        raise Unavailable("the repository's history lacks commit " + PREVIOUS_COMMIT)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    os.symlink(STORE.parent, Path(folder, ".deps"))
 
 
-def our_release(commit, *more_programs):
-    """A folder with the etcd, etcdctl and etcdutl of that commit, and its other programs that are named."""
-    def build(folder):
-        require("git")
-        archive = subprocess.run(["git", "-C", ROOT, "archive", commit], capture_output=True)
-        if archive.returncode:
-            raise Unavailable("the repository's history lacks commit " + commit)
-        targets = ["src/cmd/" + name for name in ("etcd", "etcdctl", "etcdutl", *more_programs)]
-        with tempfile.TemporaryDirectory(dir=folder) as work:
-            subprocess.run(["tar", "-x", "-C", work], input=archive.stdout, check=True)
-            lend_libraries(work)
-            compile_with(["meson", "setup", "build", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"], work)
-            compile_with(["ninja", "-C", "build", *targets], work)
-            for target in targets:
-                shutil.move(Path(work, "build", target), folder)
-    return Recipe(build, ".", commit.encode, commit == PREVIOUS_COMMIT)
+def build_previous(folder):
+    targets = ["src/cmd/" + name for name in ("etcd", "etcdctl", "etcdutl", "etcd-backup")]
+    with tempfile.TemporaryDirectory(dir=folder) as work:
+        unpack_previous(work)
+        compile_with(["meson", "setup", "build", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"], work)
+        compile_with(["ninja", "-C", "build", *targets], work)
+        for target in targets:
+            shutil.move(Path(work, "build", target), folder)
 
 
 RECIPES = {
@@ -301,16 +295,7 @@ RECIPES = {
     "guest-amd64": guest_image("amd64"),
     "guest-selinux": guest_image("selinux"),
     "guest-arm64-16k": guest_image("arm64-16k"),
-    "coracle-cedb421": our_release("cedb421"),
-    "coracle-8ee299e": our_release("8ee299e"),
-    "coracle-14e6a3c": our_release("14e6a3c", "etcd-backup"),
-    "coracle-b46ba1e": our_release("b46ba1e", "etcd-backup"),
-    "coracle-6631ab3": our_release("6631ab3", "etcd-backup"),
-    "coracle-9ad6997": our_release("9ad6997", "etcd-backup"),
-    "coracle-8e56dcf": our_release("8e56dcf", "etcd-backup")._replace(ordinary=True),
-    "coracle-8dfdf80": our_release("8dfdf80", "etcd-backup"),
-    "coracle-3c01424": our_release("3c01424", "etcd-backup")._replace(ordinary=True),
-    "coracle-730cf17": our_release("730cf17", "etcd-backup"),
+    PREVIOUS: Recipe(build_previous, ".", PREVIOUS_COMMIT.encode, True),
 }
 IN_NO_TIER = {"guest-selinux", "guest-arm64-16k", "load", "cells", "etcd-3.7-symbols", "zookeeper", "consul",
               "eslint"}

@@ -47,7 +47,7 @@ def words_in(source, used_names):
     for node in itertools.chain(*map(ast.walk, parts)):
         if isinstance(node, ast.Constant) and isinstance(node.value, str):
             yield node.value
-        elif isinstance(node, ast.Attribute) and node.attr in ("previous", "PREVIOUS", "PREVIOUS_COMMIT"):
+        elif isinstance(node, ast.Attribute) and node.attr in ("previous", "PREVIOUS"):
             yield foreign.PREVIOUS
 
 
@@ -63,7 +63,7 @@ def needs_of(command):
     used_names = set().union(*map(names_used_in, sources))
     words = {word for source in scripts | askers for word in words_in(source, used_names)}
     words |= {part for word in command for part in word.split(",")}
-    prefixes = {"", "etcd-"} | {word for word in words if word.endswith("-")}  # as in "coracle-" + commit
+    prefixes = {"", "etcd-"} | {word for word in words if word.endswith("-")}
     return {prefix + word for prefix in prefixes for word in words} & (foreign.RECIPES.keys() - foreign.IN_NO_TIER)
 
 

@@ -23,8 +23,8 @@ def etcd_tools():
     return Tools(foreign.etcd("3.7"), foreign.program("etcdctl-3.7"), foreign.program("etcdutl-3.7"))
 
 
-def release_tools(name):
-    return Tools(*(os.path.join(foreign.program(name), program) for program in ("etcd", "etcdctl", "etcdutl")))
+def previous_tools():
+    return Tools(*map(foreign.previous, ("etcd", "etcdctl", "etcdutl")))
 
 
 class LogApart(Member):

@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness.foreign import lend_libraries
+from harness import foreign
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -25,18 +25,17 @@ def make_rpm(build, folder, version, root=ROOT):
 
 
 @contextlib.contextmanager
-def earlier_tree(commit, programs):
-    """That commit's files, with the programs of a folder as its build."""
-    with tempfile.TemporaryDirectory(prefix="coracle-earlier-") as work:
-        archive = subprocess.run(["git", "-C", ROOT, "archive", commit], check=True, stdout=subprocess.PIPE)
-        subprocess.run(["tar", "-x", "-C", work], input=archive.stdout, check=True)
-        lend_libraries(work)
+def previous_tree():
+    """The previous release's files, with its programs as their build."""
+    programs = foreign.program(foreign.PREVIOUS)
+    with tempfile.TemporaryDirectory(prefix="coracle-previous-") as work:
+        foreign.unpack_previous(work)
         shutil.copytree(programs, Path(work, "build/src/cmd"))
         Path(work, "build/third_party/llhttp").mkdir(parents=True)
         Path(work, "build/third_party/llhttp/libllhttp.a").touch()  # by which the packaging knows to ship that licence
         yield Path(work)
 
 
-def make_earlier_deb(commit, programs, folder, version):
-    with earlier_tree(commit, programs) as root:
+def make_previous_deb(folder, version):
+    with previous_tree() as root:
         return make_deb(root / "build", folder, version, root)

@@ -9,6 +9,3 @@ foreach first : ['finished', 'half_swapped', 'partial', 'archive']
   process_tests += [['article-ansible-pairs-' + first.replace('_', '-'), 'release',
     [files('pairs_test.py'), build_root, '--pairs', first + ':*'], {'build': 'plain', 'timeout': 1500}]]
 endforeach
-# Its backups kept no record of their restore points.
-process_tests += [['article-ansible-upgrade-9ad6997', 'release', [files('upgrade_test.py'), build_root, '0.5.0'],
-  {'build': 'plain'}]]

@@ -1,8 +1,8 @@
-"""The playbooks of 0.3.0 deploy a cluster, and today's go on with its inventory and folder. Then the operator makes a
-mistake in each variable and with each playbook, while a client writes. Each mistake is refused before a change, or stops
-at one host and is undone by the corrected run.
+"""The previous release's playbooks deploy a cluster, and today's go on with its inventory and folder. Then the operator
+makes a mistake in each variable and with each playbook, while a client writes. Each mistake is refused before a change, or
+stops at one host and is undone by the corrected run.
 
-    mistakes_test.py BUILD [KEEP.tar.xz]     writes what 0.3.0 has made, for kept_folder_test.py
+    mistakes_test.py BUILD [KEEP.tar.xz]     writes what that release has made, for kept_folder_test.py
 """
 import contextlib
 import json
@@ -10,7 +10,7 @@ import shutil
 import sys
 
 from harness import foreign
-from harness.packages import earlier_tree, make_deb
+from harness.packages import make_deb, previous_tree
 
 from rig import FOLDER, START_UFW, THREE, changes_nothing, main
 
@@ -32,7 +32,7 @@ REFUSED = [
     ("deploy", "backup", {"BACKUP_KEY_FILE": "/etc/etcd/absent"}, "etcd1 lacks /etc/etcd/absent"),
     ("deploy", "backup_key_file", "production.ini", "other lines than keys"),
     ("upgrade", "package", "absent", "needs one package"),
-    ("upgrade", "package", "older", "This is a downgrade: etcd1 from 2.0 to 0.3.0"),
+    ("upgrade", "package", "older", "This is a downgrade: etcd1 from 2.0 to 1.0"),
     ("upgrade", "timeout", "5m", "coracle_timeout must be a number"),
     ("upgrade", "allow_downtime", "never", "coracle_allow_downtime must be true or false"),
     ("upgrade", "etcdctl", "--user root", "coracle_etcdctl must be a dictionary"),
@@ -75,16 +75,16 @@ def states(site):
             for host in site.hosts.values()]
 
 
-def deployed_by_0_3_0(site):
+def deployed_by_the_previous_release(site):
     for name in THREE:
         site.add(name).sh(START_UFW)
     site.variables |= {"coracle_clients": ["192.168.0.0/24"], "coracle_settings": {"quota-backend-bytes": 10**9}}
     site.variables["coracle_backup"]["BACKUP_ARCHIVE"] = "/backups/archive"
     tools = site.admin.outside("/usr/local/bin")
-    shutil.copytree(foreign.program("coracle-b46ba1e"), tools, dirs_exist_ok=True)
-    with earlier_tree("b46ba1e", foreign.program("coracle-b46ba1e")) as root:
+    shutil.copytree(foreign.program(foreign.PREVIOUS), tools, dirs_exist_ok=True)
+    with previous_tree() as root:
         site.install_collection(root)
-        site.offer(make_deb(root / "build", site.work, "0.3.0", root))
+        site.offer(make_deb(root / "build", site.work, "1.0", root))
     site.play("deploy")
     if sys.argv[2:]:
         site.admin.write("/root/etcd1.conf", site.hosts["etcd1"].read("/etc/etcd/etcd.conf"))
@@ -115,7 +115,7 @@ def check_prints_the_plan(site):
     changes = json.dumps({"coracle_users": {"new": "root"}, "coracle_settings": {}, "coracle_backups": {}})
     for words, *parts in [
         ("deploy -e '%s'" % changes, "user add new", "changed ETCD_QUOTA_BACKEND_BYTES", "Did you mean coracle_backup?"),
-        ("upgrade -e coracle_package=older", "etcd1: downgrade from 2.0 to 0.3.0"),
+        ("upgrade -e coracle_package=older", "etcd1: downgrade from 2.0 to 1.0"),
         ("renew -e coracle_new_ca=true", "etcd1: replace the CAs"),
         ("replace -e coracle_member=etcd2", "etcd2: join as a learner"),
         ("remove -e coracle_member=etcd2", "etcd2: remove the member"),
@@ -158,5 +158,5 @@ def a_confirmed_lockout_is_undone(site):
 
 
 if __name__ == "__main__":
-    main(deployed_by_0_3_0, todays_playbooks_go_on, check_prints_the_plan, refused, stopped_at_one_host,
+    main(deployed_by_the_previous_release, todays_playbooks_go_on, check_prints_the_plan, refused, stopped_at_one_host,
          a_confirmed_lockout_is_undone)

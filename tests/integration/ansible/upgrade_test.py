@@ -1,23 +1,18 @@
 """A whole deployment of the previous release is upgraded, and then the other playbooks run on it. It has edited settings,
 tight disks, backups, archives and alerts. etcd3 has dnf in place of apt, and takes RPMs.
 
-    upgrade_test.py BUILD [0.3.0 | 0.5.0]     begins with that release
+    upgrade_test.py BUILD
 """
 import json
 import shutil
-import sys
 
-from harness import foreign
-from harness.packages import ROOT, earlier_tree, make_deb, make_rpm
+from harness.packages import ROOT, make_deb, make_rpm, previous_tree
 from harness.programs import need, run
 from harness.waiting import wait_for
 from integration.manual.ledger import check_all_ran
 
 from rig import FOLDER, START_UFW, THREE, changes_nothing, main
 from rpms import offer_rpms, take_rpms
-
-FROM_0_3_0 = sys.argv[2:] == ["0.3.0"]
-OLD_COMMIT = {"0.3.0": "b46ba1e", "0.5.0": "9ad6997"}[sys.argv[2]] if sys.argv[2:] else foreign.PREVIOUS_COMMIT
 
 # The member and its backups share a disk. Older snapshots fill it, until a new one does not fit beside the reserve.
 SHARE_DISK = "mount --make-rshared /; mount --mkdir -t tmpfs -o size=1g,mode=755 tmpfs /srv/disk"
@@ -39,7 +34,7 @@ def hosts(site):
 
 
 def old_release(site):
-    with earlier_tree(OLD_COMMIT, foreign.program("coracle-" + OLD_COMMIT)) as root:
+    with previous_tree() as root:
         site.install_collection(root)
         for make in make_deb, make_rpm:
             site.offer(make(root / "build", site.work, "1.0", root))
@@ -47,14 +42,11 @@ def old_release(site):
     site.admin.sh("set -e; . %s/env.sh; for key in $(seq 10); do head -c 1000000 /dev/urandom | etcdctl put $key; done" % FOLDER)
     for host in site.hosts.values():
         host.sh(FILL_DISK)
-        if not FROM_0_3_0:
-            host.sh("systemctl enable --now etcd-drill.timer")  # as the playbooks of 0.4.0 did
+        host.sh("systemctl enable --now etcd-drill.timer")  # as the playbooks of 0.4.0 did
 
 
 def rules_of_0_3_0(site):
     """They kept the members from each other's client port."""
-    if FROM_0_3_0:
-        return
     host, record = site.hosts["etcd2"], "/etc/etcd/ufw-rules.json"
     rules = json.loads(host.read(record))
     for other in site.hosts.values():
@@ -67,16 +59,6 @@ def new_packages(site):
     site.install_collection()
     site.offer()
     offer_rpms(site)
-
-
-def no_space_for_a_base(site):
-    """0.3.0 left the member no reserve, so its archivers still take bases here."""
-    if FROM_0_3_0:
-        before = site.pids()
-        site.play("upgrade", "those to BACKUP_ARCHIVE would stop")
-        assert site.pids() == before
-        for host in site.hosts.values():
-            host.sh("mount -o remount,size=$(($(df --output=size -k /srv/disk | tail -n 1) + 16 * 1024))k /srv/disk")
 
 
 def one_host_by_apt(site):
@@ -95,7 +77,7 @@ def upgrade(site):
         before = site.pids()
         site.kill("upgrade", lambda: "Install the package on" in site.admin.read("/root/output") and site.pids() != before)
         said = site.follow("Upgrade")
-    assert said.count("A nightly backup has just succeeded") == 3 and (FROM_0_3_0 or "short of disk space" in said), said
+    assert said.count("A nightly backup has just succeeded") == 3 and "short of disk space" in said, said
     version = run(site.build / "src/cmd/etcd", "--version").stdout
     for host in site.hosts.values():
         assert host.sh("/proc/%d/exe --version" % host.main_pid()) == version
@@ -107,11 +89,9 @@ def no_alert_fires(site):
     def query(text):
         status, output, _ = site.admin.try_sh("promtool query instant -o json http://127.0.0.1:9090 '%s'" % text)
         return [] if status else json.loads(output)
-    if FROM_0_3_0:  # its prometheus.yml did not watch the backups
-        site.play("deploy")
     for host in site.hosts.values():
         host.sh("etcd-backup --check && systemctl start etcd-drill")
-        assert FROM_0_3_0 or host.sh("systemctl is-active etcd-drill.timer")
+        assert host.sh("systemctl is-active etcd-drill.timer")
     site.hosts["etcd1"].sh(OLD_DRILL)
     site.admin.write("/usr/share/coracle/monitoring/alerts.yml", (ROOT / "packaging/monitoring/alerts.yml").read_text())
     site.admin.sh("sed s/15s/2s/g %s/prometheus.yml >/tmp/p.yml; "
@@ -119,7 +99,7 @@ def no_alert_fires(site):
     wait_for(lambda: len(query("coracle_archive_healthy == 1")) == 3 and len(query("sum_over_time(up[1m]) > 5")) == 9,
              "the rules have seen all members, backups and archivers", 300)
     # The tight disks have cost old snapshots.
-    assert FROM_0_3_0 or query('ALERTS{alertname="EtcdRestorePointsLost",kind="snapshot"}')
+    assert query('ALERTS{alertname="EtcdRestorePointsLost",kind="snapshot"}')
     assert not query('ALERTS unless ALERTS{alertname="EtcdRestorePointsLost",kind="snapshot"}'), query("ALERTS")
     site.admin.sh("systemctl stop scraper")
     for host in site.hosts.values():
@@ -157,6 +137,6 @@ def emptied_host(site):
 
 
 if __name__ == "__main__":
-    main(hosts, old_release, rules_of_0_3_0, new_packages, no_space_for_a_base, one_host_by_apt, upgrade, no_alert_fires,
+    main(hosts, old_release, rules_of_0_3_0, new_packages, one_host_by_apt, upgrade, no_alert_fires,
          renew_grow_and_replace, lose_all_and_restore, emptied_host)
     check_all_ran()

@@ -7,7 +7,7 @@ import collections
 import re
 import sys
 
-from harness import foreign, s3
+from harness import kept, s3
 from harness.archive_past import HOUR_MS, Past, hours_ago
 from harness.archives import Archive
 from harness.snapshots import Tools
@@ -62,17 +62,22 @@ def behind():
 
 
 def set_back_within_an_object():
-    """Its name has the right time. 0.5.0 has merged the wrong times before that, and then stopped at them."""
-    old = foreign.program("coracle-9ad6997") + "/etcd-backup"
-    for merger, reader in (old, BACKUP), (BACKUP, BACKUP), (BACKUP, old):
-        past = Past(TOOLS, Archive(merger), hours_ago(72))
-        past.go_on(5 * MINUTE_MS, MINUTE_MS)
-        past.go_on(3000, 1000, archivers=0)
-        past.store_changes(6, 9, clock=lambda ms: ms + 5)
-        past.store_changes(6, 9, clock=lambda ms, step_ms=past.times[9]: ms + HOUR_MS * (ms < step_ms))
-        past.go_on(2 * HOUR_MS, MINUTE_MS)
-        past.shrink()
-        assert ask(Archive(reader, past.archive.place), past.times[59]) == (59, False), (merger, reader)
+    """Its name has the right time."""
+    past = in_folder()
+    past.go_on(5 * MINUTE_MS, MINUTE_MS)
+    past.go_on(3000, 1000, archivers=0)
+    past.store_changes(6, 9, clock=lambda ms: ms + 5)
+    past.store_changes(6, 9, clock=lambda ms: ms + HOUR_MS * (ms < past.times[9]))
+    past.go_on(2 * HOUR_MS, MINUTE_MS)
+    past.shrink()
+    assert ask(past.archive, past.times[59]) == (59, False)
+
+
+def wrong_times_that_were_merged():
+    """0.5.0 has merged that archive, and kept the wrong times."""
+    archive = Archive(BACKUP)
+    kept.unpack("archive-1-wrong-times", archive.scratch)
+    assert ask(archive, 1700002503000) == (59, False)
 
 
 def random_errors():
@@ -88,4 +93,4 @@ def random_errors():
 
 
 if __name__ == "__main__":
-    leave(run_cases([random_errors] if SEEDS else [ahead, behind, set_back_within_an_object]))
+    leave(run_cases([random_errors] if SEEDS else [ahead, behind, set_back_within_an_object, wrong_times_that_were_merged]))

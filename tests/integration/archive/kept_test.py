@@ -3,15 +3,15 @@
     kept_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP [--record]
 
 tests/data/archive-N holds an archive of format N. Never change such a set: --record is for a new format's.
-archive-1-merged is what two archivers of 0.5.0 have left of the puts of archive_past.put_of, after merging.
-archive-1-promised is what 0.7.0 has made of those up to revision 3: two bases, promised for a hundred years.
 """
 import hashlib
+import json
 import os
 import pathlib
 import shutil
 import sys
 
+from harness import kept
 from harness.archive_past import put_of
 from harness.archives import Archive, check_restore, ttl_of
 from harness.client import Client, rpc
@@ -19,9 +19,10 @@ from harness.cluster import Cluster
 from harness.programs import etcdctl
 from harness.snapshots import Restored, Tools
 from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
 
 TOOLS, BACKUP = Tools(*sys.argv[1:4]), sys.argv[4]
-KEPT = pathlib.Path(__file__).resolve().parents[2] / "data/archive-1"
+KEPT = kept.DATA / "archive-1"
 SPANS = [(1, "restorable", 2, 5), (1, "gap", 6, 6), (1, "restorable", 7, 8)]
 MERGED_MOMENTS = {5: "2026-12-26T23:22:51.461828+00:00", 11: "2026-12-27T00:22:52.657370+00:00"}
 LARGE = b"." * (1 << 20)
@@ -92,6 +93,35 @@ def promise_still_holds():
     assert "timeline 1 has lost the bases" in archive.run("verify", "--max-age=0", status=1).stderr
 
 
+def an_encrypted_archive_goes_on_and_is_merged():
+    cluster = Cluster(TOOLS.etcd)
+    kept.unpack("archive-1-encrypted", cluster.dir)
+    folder = pathlib.Path(cluster.dir)
+    (folder / "keys").write_text(32 * "ab")
+    archive = Archive(BACKUP, str(folder / "archive"), {"BACKUP_KEY_FILE": str(folder / "keys")})
+    moments, originals = json.loads((folder / "moments.json").read_text()), archive.files_with_changes()
+
+    def check(last):
+        assert archive.spans() == [(1, "restorable", 1, last)]
+        archive.run("verify", "--max-age=0")
+        for revision in 4, 19, 37:
+            check_restore(TOOLS, archive, revision, [put_of(put) for put in range(2, revision + 1)], "--time",
+                          moments[str(revision)])
+
+    check(37)
+    with cluster, Client(cluster.members[0]) as client:
+        for last in 38, 39:  # the first archiver merges, and the second deletes the originals
+            follower = archive.follow(cluster.endpoints(), "--keep=0", "--drill-interval=0")
+            follower.wait_revision(client.put(*put_of(last)[:2]).header.revision)
+            wait_for(lambda follower=follower: follower.metric("merges_total"), follower.log_text)
+            follower.stop()
+            for path in archive.files("changes"):
+                os.utime(path, (0, os.stat(path).st_mtime - 6 * 3600))
+        assert not originals & archive.files_with_changes()
+        assert not any(pathlib.Path(path).read_bytes().startswith(b"CORACLEA") for path in archive.files("changes"))
+        check(39)
+
+
 def with_checksum(data):
     return data[:-32] + hashlib.sha256(data[:-32]).digest()
 
@@ -150,5 +180,5 @@ if __name__ == "__main__":
     if "--record" in sys.argv:
         record()
     run_cases([stays_readable, merged_stays_readable, promise_still_holds, damage_is_named, every_object_is_verified,
-               foreign_and_missing])
+               foreign_and_missing, an_encrypted_archive_goes_on_and_is_merged])
     leave()

@@ -2,8 +2,7 @@
 
     nights_test.py ETCD ETCD_BACKUP CLOCK_SHIFT [CASE...]
 
-The cases a_full_xfs_rotates and sixty_nights run only if they are named. The latter prints a comparison with 0.4.0
-and 0.5.0.
+The cases a_full_xfs_rotates and sixty_nights run only if they are named.
 """
 import contextlib
 import json
@@ -33,8 +32,8 @@ OLDEST, LOST = "oldest_restore_point_timestamp_seconds", "lost_restore_points"
 class Site:
     """The snapshots or the copies share a disk with a member."""
 
-    def __init__(self, member, work, kind, program):
-        self.kind, self.program = kind, program
+    def __init__(self, member, work, kind):
+        self.kind = kind
         self.disk, self.metrics = work / "disk", work / "metrics"
         self.now = int(time.time()) // DAY_S * DAY_S - 100 * DAY_S + 3600
         self.settings = {"BACKUP_MEMBER_DIR": self.disk, "BACKUP_DIR": self.disk, "BACKUP_METRICS": self.metrics,
@@ -55,7 +54,7 @@ class Site:
 
     def run(self, *words, status=0):
         settings = self.settings | {"CLOCK_SHIFT_S": self.now - int(time.time())}
-        return run(self.program, "--config=/dev/null", *words, status=status,
+        return run(BACKUP, "--config=/dev/null", *words, status=status,
                    environment={name: str(value) for name, value in settings.items()})
 
     def night(self, status=0):
@@ -76,8 +75,8 @@ class Site:
 
 
 @contextlib.contextmanager
-def open_site(member, kind="snapshot", program=BACKUP):
-    site = Site(member, Path(tempfile.mkdtemp(dir=member.cluster.dir)), kind, program)
+def open_site(member, kind="snapshot"):
+    site = Site(member, Path(tempfile.mkdtemp(dir=member.cluster.dir)), kind)
     site.disk.mkdir()
     if run("mount", "-t", "tmpfs", "-o", "size=300m", "tmpfs", site.disk, status=None).returncode:
         skip("mounts are not permitted")
@@ -212,24 +211,16 @@ def a_full_xfs_rotates(member):
 def sixty_nights(member):
     """The store grows until the disk is too small for 14. In some nights, other files take a share of that space."""
     space, taken = 28 * MIB, {18: .85, 27: .35, 34: 1, 35: 1, 36: 1, 46: .1, 53: .6, 54: .6}
-    programs = {"0.4.0": foreign.program("coracle-6631ab3") + "/etcd-backup",
-                "0.5.0": foreign.program("coracle-9ad6997") + "/etcd-backup", "this": BACKUP}
-    kept, missed = {name: [] for name in programs}, {name: [] for name in programs}
-    with contextlib.ExitStack() as stack:
-        sites = {name: stack.enter_context(open_site(member, program=program)) for name, program in programs.items()}
+    missed = []
+    with open_site(member) as site:
         for night in range(1, 61):
             grow(member, night, 40 * KIB)
-            before = set(sites["this"].files())
-            for name, site in sites.items():
-                site.resize(RESERVE + space * (1 - taken.get(night, 0)))
-                missed[name] += [night] * bool(site.night(status=None).returncode)
-                kept[name].append(len(site.files()))
-            assert len(before - set(sites["this"].files())) <= (0 if night in missed["this"] else 2)
-            assert sites["this"].metric(LOST) == min(night, 14) - kept["this"][-1]
-    for name in programs:
-        print("%s: kept at least %d after night 14, and %d at the end; missed %d nights: %s\n  kept each night: %s" % (
-            name, min(kept[name][14:]), kept[name][-1], len(missed[name]), missed[name], kept[name]))
-    assert set(missed["this"]) <= taken.keys() & missed["0.4.0"]
+            before = set(site.files())
+            site.resize(RESERVE + space * (1 - taken.get(night, 0)))
+            missed += [night] * bool(site.night(status=None).returncode)
+            assert len(before - set(site.files())) <= (0 if night in missed else 2)
+            assert site.metric(LOST) == min(night, 14) - len(site.files())
+    assert set(missed) <= taken.keys(), missed
 
 
 @both_kinds

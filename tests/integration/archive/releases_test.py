@@ -1,6 +1,6 @@
 """Followers of the previous release and of this one write and merge one archive, and each release restores it.
 
-    releases_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP [RELEASE]     another release than the previous one
+    releases_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP
 """
 import itertools
 import os
@@ -15,7 +15,7 @@ from harness.cluster import Cluster
 from harness.snapshots import Tools
 from harness.verdict import leave
 
-OLD = os.path.join(foreign.program(sys.argv[5] if sys.argv[5:] else foreign.PREVIOUS), "etcd-backup")
+OLD = foreign.previous("etcd-backup")
 
 
 def in_turns(etcd, ctl, utl, program):

@@ -1,18 +1,16 @@
-"""An archive of 0.4.0, which does not merge, is merged, also under kills. That release still restores from it.
+"""An archive that nobody has merged yet is merged, also under kills. The previous release still restores from it.
 
     takeover_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY [CASE...]
 """
 import itertools
 import os
-import random
 import shutil
 import sys
 from pathlib import Path
 
 from harness import foreign
 from harness.archive_past import DAY_MS, HOUR_MS, Past, hours_ago, time_of
-from harness.archives import DAY_NS, HOUR_NS, Archive, History, check_restore, moment_between
-from harness.cluster import Cluster
+from harness.archives import Archive
 from harness.faults import KILLS_BEFORE, Orders
 from harness.snapshots import Tools
 from harness.verdict import leave, run_cases
@@ -20,13 +18,13 @@ from harness.waiting import wait_for
 
 ETCD, CTL, UTL, BACKUP, LIBRARY, *CASES = sys.argv[1:]
 TOOLS = Tools(ETCD, CTL, UTL)
-UNMERGING = os.path.join(foreign.program("coracle-6631ab3"), "etcd-backup")
+PREVIOUS = foreign.previous("etcd-backup")
 
 
 def a_week():
     """It has more objects than an archiver lists at once."""
     past = Past(TOOLS, Archive(BACKUP), hours_ago(7 * 24))
-    old = Archive(UNMERGING, past.archive.place)
+    old = Archive(PREVIOUS, past.archive.place)
     for _ in range(7):
         past.go_on(DAY_MS, 18000, archivers=3, batch_max=3)
         past.take_base()
@@ -47,49 +45,10 @@ def a_week():
     return "%d objects became %s" % (count, [days.count(day) for day in range(7)])
 
 
-def both_releases_with_encryption():
-    """0.4.0 writes a week alone, and then goes on beside this release."""
-    new = Archive(BACKUP)
-    clock, keys = Orders(os.path.join(new.scratch, "orders"), LIBRARY, "/target"), Path(new.scratch, "keys")
-    keys.write_text(os.urandom(32).hex())
-    new.environment |= clock.environment | {"BACKUP_KEY_FILE": str(keys)}
-    old, moments, flags = Archive(UNMERGING, new.place, new.environment), {}, ["--keep=30d", "--check-interval=200ms"]
-    with Cluster(ETCD) as cluster:
-        history = History(cluster.members, random.Random(1))
-        followers = [old.follow(cluster.endpoints(), *flags)]
-        followers[0].wait_healthy()
-        for day in range(11):
-            if day == 7:
-                originals = new.files_with_changes()
-                followers.append(new.follow(cluster.endpoints(), *flags))
-            for _ in range(4):
-                history.write(3)
-                for follower in followers:
-                    follower.wait_revision(history.revision)
-                moments[history.revision] = moment_between(day * (DAY_NS + HOUR_NS))
-            bases = len(new.files("bases"))
-            clock.set(clock_ns=(day + 1) * (DAY_NS + HOUR_NS))
-            wait_for(lambda bases=bases: len(new.files("bases")) > bases, followers[0].log_text)
-        wait_for(lambda: not originals & new.files_with_changes(), followers[1].log_text)
-        for follower in followers:
-            follower.wait_healthy()
-            assert not follower.metric("faults_total"), follower.log_text()
-            follower.stop()
-        follower = old.follow(cluster.endpoints())
-        follower.wait_revision(history.write(3))
-        follower.stop()
-    assert not any(Path(path).read_bytes().startswith(b"CORACLEA") for path in new.files("changes"))
-    for archive in old, new:
-        assert archive.spans() == [(1, "restorable", 1, history.revision)]
-        archive.run("verify")
-        for revision in history.rng.sample(sorted(moments), 8):
-            check_restore(TOOLS, archive, revision, history.ranges[revision], "--time", moments[revision])
-
-
 def kills():
     """Before each call on a file, in a run that deletes one hour's originals and merges the next hour."""
     past = Past(TOOLS, Archive(BACKUP), hours_ago(48))
-    place, old = past.archive.place, Archive(UNMERGING, past.archive.place)
+    place, old = past.archive.place, Archive(PREVIOUS, past.archive.place)
     past.go_on(2 * HOUR_MS - 1, HOUR_MS // 4, archivers=2, batch_max=2)
     orders = Orders(os.path.join(past.archive.scratch, "orders"), LIBRARY, "/target")
 
@@ -124,5 +83,5 @@ def kills():
 
 
 if __name__ == "__main__":
-    run_cases([a_week, both_releases_with_encryption, kills], only=CASES)
+    run_cases([a_week, kills], only=CASES)
     leave()

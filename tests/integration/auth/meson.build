@@ -5,8 +5,7 @@ process_tests += [
   ['auth-revocation', 'essential', [files('revocation_test.py'), etcd_exe]],
   ['auth-overtaken', 'ordinary', [files('overtaken_test.py'), etcd_exe, disk_fault]],
   ['auth-starting', 'ordinary', [files('starting_test.py'), etcd_exe]],
-  ['auth-repair', 'ordinary', [files('upgrade_test.py'), 'restored', etcd_exe, etcdutl_exe], {'fronts': 0}],
-  ['auth-upgrade', 'release', [files('upgrade_test.py'), 'rolling', etcd_exe]],
+  ['auth-repair', 'ordinary', [files('repair_test.py'), etcd_exe, etcdutl_exe], {'fronts': 0}],
 ]
 foreach version, tier : etcd_tiers
   process_tests += [

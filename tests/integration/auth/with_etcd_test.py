@@ -169,8 +169,8 @@ def ranges_of_any_shape(ours, theirs, version):
 
 
 def inverted_range_without_etcd(ours):
-    """It stays allowed, so that a rolling upgrade from 0.6.0 splits nothing."""
-    with Cluster([ours, foreign.program("coracle-8e56dcf") + "/etcd"], flags=FLAGS) as cluster:
+    """It stays allowed, so that a rolling upgrade splits nothing."""
+    with Cluster([ours, foreign.previous()], flags=FLAGS) as cluster:
         root = lock_up(cluster.members[0])
         root.add_user("team", (READWRITE, "m"), (READWRITE, "z"))
         teams = [root.at(member).log_in("team") for member in cluster.members]

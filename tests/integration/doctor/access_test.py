@@ -67,9 +67,8 @@ def ca_files_after_etcd_3_4():
     ca_files_after(debian_etcd())
 
 
-def ca_files_after_our_releases():
-    for old in foreign.program("coracle-14e6a3c") + "/etcd", ETCD:
-        ca_files_after(old)
+def ca_files_after_our_release():
+    ca_files_after(foreign.previous())
 
 
 def a_file_means_more_than_in_etcd_3_3():
@@ -96,5 +95,5 @@ def open_ports_that_only_the_settings_show():
 
 
 if __name__ == "__main__":
-    main(one_member_keeps_an_old_list, ca_files_after_etcd_3_3, ca_files_after_etcd_3_4, ca_files_after_our_releases,
+    main(one_member_keeps_an_old_list, ca_files_after_etcd_3_3, ca_files_after_etcd_3_4, ca_files_after_our_release,
          a_file_means_more_than_in_etcd_3_3, open_ports_that_only_the_settings_show)

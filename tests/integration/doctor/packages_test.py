@@ -8,7 +8,8 @@ import tempfile
 from harness import centos, foreign
 from harness.findings import Report
 from harness.hosts import Network
-from harness.packages import earlier_tree, make_deb, make_earlier_deb, make_rpm
+from harness.packages import make_deb, make_previous_deb, make_rpm, previous_tree
+from harness.programs import run
 from harness.verdict import run_cases
 from harness.waiting import wait_for
 
@@ -52,8 +53,8 @@ def replaces_the_member(host, command):
     return said
 
 
-def from_the_earlier_deb_and_back(network, work, commit=foreign.PREVIOUS_COMMIT):
-    earlier = make_earlier_deb(commit, foreign.program("coracle-" + commit), work, "0.9")
+def from_the_earlier_deb_and_back(network, work):
+    earlier = make_previous_deb(work, "0.9")
     upgrade, host = DPKG + make_deb(BUILD, work, "1.0"), new_host(network)
     host.sh(DPKG + earlier)
     start(host)
@@ -75,12 +76,22 @@ def from_the_earlier_deb_and_back(network, work, commit=foreign.PREVIOUS_COMMIT)
     host.sh("systemctl stop etcd && " + upgrade)
 
 
+def with_conffiles(package):
+    """Up to 0.4.0 the settings were conffiles, and dpkg remembers that through all upgrades."""
+    run("sh", "-ec", """dpkg-deb --raw-extract "$0" "$0.tree"; cd "$0.tree"; mkdir -p etc/etcd
+        for name in etcd.conf backup.conf; do
+            { echo '# of an earlier release'; cat usr/share/coracle/$name; } >etc/etcd/$name
+            echo /etc/etcd/$name >>DEBIAN/conffiles
+        done
+        dpkg-deb -Znone --build . "$0\"""", package)
+    return package
+
+
 def edited_settings_raise_no_question(network, work):
-    """The settings of 0.3.0 differ from those of 0.4.0, so no file that dpkg compares can equal both."""
     upgrade = "apt-get install -y --no-install-recommends -o Dir::Etc::SourceParts=/none " + make_deb(BUILD, work, "1.0")
-    for commit, version in ("b46ba1e", "0.3"), ("6631ab3", "0.4"), ("9ad6997", "0.5"), (foreign.PREVIOUS_COMMIT, "0.9"):
+    for earlier in with_conffiles(make_previous_deb(work, "0.4")), make_previous_deb(work, "0.9"):
         host = new_host(network)
-        host.sh(DPKG + make_earlier_deb(commit, foreign.program("coracle-" + commit), work, version))
+        host.sh(DPKG + earlier)
         host.sh("echo ETCD_LOG_LEVEL=warn >>%s; echo BACKUP_KEEP=3 >>/etc/etcd/backup.conf" % CONF)
         start(host)
         before = host.sh("cksum /etc/etcd/*")
@@ -88,36 +99,6 @@ def edited_settings_raise_no_question(network, work):
         host.sh("dpkg -r coracle && " + upgrade)
         assert host.sh("cksum /etc/etcd/*") == before
         host.sh("dpkg --purge coracle && test ! -e " + CONF)
-
-
-def backups_of_0_3_0_on_a_tight_disk(network, work):
-    """The upgrade stops if the member's reserve would end them, and only then."""
-    def leave_free(mib):
-        host.sh("mount -o remount,size=$(($(df --output=used -k %s | tail -n 1) + %d))k %s" % (disk, mib << 10, disk))
-
-    def back_up(settings):
-        host.write("/etc/etcd/backup.conf", "BACKUP_DIR=%s/backups\n%s\n" % (disk, settings))
-        host.sh("etcd-backup; cd %s/backups; for day in 1 2 3; do cp $(ls -r | head -n 1) "
-                "etcd-snapshot-2020010$day-$(hostname).db; done" % disk)
-
-    upgrade, host, disk = DPKG + make_deb(BUILD, work, "1.0"), new_host(network), "/var/lib/etcd"
-    host.sh("mount --make-rshared /; mount --mkdir -t tmpfs -o size=1g,mode=755 tmpfs " + disk)
-    host.sh(DPKG + make_earlier_deb("b46ba1e", foreign.program("coracle-b46ba1e"), work, "0.3"))
-    host.sh("chown etcd {0}; mkdir {0}/backups {0}/archive".format(disk))
-    start(host)
-    host.sh("for key in $(seq 10); do head -c 1000000 /dev/urandom | etcdctl put $key; done")
-    for settings, free_mib, stopping in (("", 100, "BACKUP_DIR"), ("BACKUP_KEEP=0", 130, "BACKUP_DIR"),
-                                         ("BACKUP_ARCHIVE=%s/archive" % disk, 130, "BACKUP_ARCHIVE")):
-        leave_free(free_mib)
-        back_up(settings)
-        leave_free(free_mib)
-        is_refused(host, upgrade, "those to %s would stop" % stopping)
-    back_up("BACKUP_ARCHIVE=/var/backups")
-    leave_free(130)
-    replaces_the_member(host, upgrade)
-    assert "needs its disk space" in host.sh("etcd-backup 2>&1")
-    leave_free(100)
-    replaces_the_member(host, upgrade)  # this one would change nothing for the backups
 
 
 def a_new_deb_is_strict(network, work):
@@ -155,7 +136,7 @@ def units_that_hide_something(network, work):
     is_refused(host, install, "cannot write the log")
 
 
-def from_the_rpm_of_centos(network, work, commit=foreign.PREVIOUS_COMMIT):
+def from_the_rpm_of_centos(network, work):
     etcd, host = foreign.etcd("3.3"), new_host(network)
     centos.make_like_centos_7(host)
     centos.install_etcd(host, etcd)
@@ -177,15 +158,9 @@ def from_the_rpm_of_centos(network, work, commit=foreign.PREVIOUS_COMMIT):
     replaces_the_member(host, "yum downgrade -y " + first)
     assert "GOMAXPROCS" in host.sh("systemctl cat etcd")
     assert "coracle" not in host.sh("ls /usr/libexec /var/lib/rpm-state")
-    with earlier_tree(commit, foreign.program("coracle-" + commit)) as root:
+    with previous_tree() as root:
         earlier = make_rpm(root / "build", work, "0.9", root)
     replaces_the_member(host, "yum downgrade -y " + earlier)
-
-
-def back_to_0_5_0(network, work):
-    """Its packages' scripts do not yet look who owns a unit or a program."""
-    for case in from_the_earlier_deb_and_back, from_the_rpm_of_centos:
-        case(network, work, "9ad6997")
 
 
 def erasing_the_rpm_of_centos(network, work):
@@ -228,6 +203,6 @@ def the_sandbox_is_that_of_systemd(network, work):
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-packages-") as shared, Network(shared=shared) as hosts:
-        run_cases([from_the_earlier_deb_and_back, edited_settings_raise_no_question, backups_of_0_3_0_on_a_tight_disk,
+        run_cases([from_the_earlier_deb_and_back, edited_settings_raise_no_question,
                    a_new_deb_is_strict, units_that_hide_something, from_the_rpm_of_centos, erasing_the_rpm_of_centos,
-                   back_to_0_5_0, the_sandbox_is_that_of_systemd], hosts, shared, only=sys.argv[2:])
+                   the_sandbox_is_that_of_systemd], hosts, shared, only=sys.argv[2:])

@@ -51,7 +51,7 @@ def status_of(member):
 def one_link_is_cut(args):
     programs = [args.etcd] * args.members
     if args.beside:
-        programs[:2] = [foreign.program(args.beside) + ("" if args.beside.startswith("etcd-") else "/etcd")] * 2
+        programs[:2] = [foreign.program(args.beside)] * 2
     with far_cluster(args, programs) as (members, orders):
         leader, stranded, *others = members
         leader_id = "%x" % status_of(leader).header.member_id

@@ -59,10 +59,8 @@ foreach members : ['3', '5', '7']
       'the_leader_is_far', '--members', members]],
   ]
 endforeach
-foreach other : ['etcd-3.7', 'coracle-8ee299e']
-  process_tests += [['faults-leader-links-beside-' + other, 'release', [leader_links, '--only', 'one_link_is_cut',
-    '--beside', other]]]
-endforeach
+process_tests += [['faults-leader-links-beside-etcd-3.7', 'release', [leader_links, '--only', 'one_link_is_cut',
+  '--beside', 'etcd-3.7']]]
 
 power = [files('power_test.py'), etcd_exe, power_disk]
 process_tests += [['faults-power', 'ordinary', [power, 'control', 'writes', 'cleaning', 'bootstrap', 'restore', 'nightly',

@@ -315,8 +315,7 @@ def remove_and_cut(stage, asked, leaver):
 
 
 def takeover(stage):
-    stage.start(stage.any_of(1, 1, 3), program=stage.any_of(
-        foreign.etcd("3.7"), debian_etcd(), foreign.program("coracle-b46ba1e") + "/etcd"))
+    stage.start(stage.any_of(1, 1, 3), program=stage.any_of(foreign.etcd("3.7"), debian_etcd(), foreign.previous()))
     stage.writers.fill(50, 200000)
     stage.cut_writes(stage.members)
     for member in stage.members:

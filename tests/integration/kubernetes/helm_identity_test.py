@@ -15,19 +15,18 @@ from release import ROOT_USER, STOP, UPGRADE, Release, add_claim, as_app, is_rea
 
 CHEAP_LOGINS = {"ETCD_BCRYPT_COST": 4}
 UNINSTALL = "helm uninstall etcd"
-INSTALL_0_5_0 = "helm install etcd $NODE/0.5.0/packaging/helm/coracle -f values.yaml --set image.tag=0.5.0 --timeout 30m"
+INSTALL_PREVIOUS = "helm install etcd $NODE/previous/packaging/helm/coracle -f values.yaml --set image.tag=previous --timeout 30m"
 
 
 def keeps_another_cluster_out():
-    """0.5.0 makes the volumes, because its chart keeps no other cluster out."""
     def uninstall():
         release.sh(UNINSTALL + "; kubectl delete pods --all --grace-period=1")
 
     with Release("stray") as release:
-        release.sh(INSTALL_0_5_0)
+        release.sh(INSTALL_PREVIOUS)
         release.ctl("put /app/key three")
         uninstall()
-        release.sh(f"kubectl delete pvc/data-etcd-0 configmap/etcd-bootstrapped; {INSTALL_0_5_0} --set replicas=1")
+        release.sh(f"kubectl delete pvc/data-etcd-0 configmap/etcd-bootstrapped; {INSTALL_PREVIOUS} --set replicas=1")
         release.ctl("put /app/key one")
         uninstall()
         with release.killed_upgrade("") as helm:

@@ -160,26 +160,16 @@ def start_bucket(release):
         "BACKUP_KEY_FILE": "/etc/etcd/archive/keys"})
 
 
-def stops_at_a_narrow_policy(release):
-    """Leaves a policy that is wide enough."""
-    members = {"podSelector": {"matchLabels": {"app.kubernetes.io/name": "coracle"}}}
-    for ports, stops in ([2380], True), ([2379, "peer"], True), ([2379, 2380, "metrics"], False):
-        rules = [{"from": [members], "ports": [{"port": port} for port in ports]},
-                 {"from": [{"podSelector": {"matchLabels": {"app": "other"}}}]}]
-        release.sh("kubectl apply -f -", stdin=json.dumps({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy",
-                                                           "metadata": {"name": "own"}, "spec": members | {"ingress": rules}}))
-        said = release.sh("helm upgrade etcd coracle-*.tgz --reuse-values --dry-run=server 2>&1 >/dev/null || :").stdout
-        assert ("need ports 2379 and 2381" in said) == stops, said
-
-
-def upgrades_from_the_old_chart():
+def keeps_old_names_and_certificates():
+    """Chart 0.3.0 has used the Secret NAME-tls and the release's own name, and has left ETCDCTL_KEY in the ConfigMap."""
     with Release("old", auth=yaml.safe_load(EXAMPLE)["auth"], archive={"enabled": True, "filesSecret": "files"}) as release:
         def names():
             return set(release.sh("kubectl get statefulset,deploy,service,configmap,pdb,pvc -o name").stdout.split())
 
         release.make_own_certificates()
         start_bucket(release)
-        release.sh("helm install etcd $NODE/0.3.0/packaging/helm/coracle -f values.yaml --set image.tag=0.3.0 --wait")
+        release.sh("helm install etcd $NODE/previous/packaging/helm/coracle -f values.yaml --set image.tag=previous --timeout 30m")
+        release.sh("""kubectl patch configmap/etcd -p '{"data": {"ETCDCTL_KEY": "/etc/etcd/tls/root.key"}}'""")
         before, voters, uids = names(), release.voters(), release.uids()
         make_parent(release)
         for text, remedy in ((release.render(), "tls.secret=etcd-tls"),
@@ -187,7 +177,6 @@ def upgrades_from_the_old_chart():
             (job,) = (item for item in yaml.safe_load_all(text) if item["metadata"]["name"].endswith("-preflight"))
             release.sh("kubectl create -f -; kubectl wait --for condition=Failed --timeout 30m jobs --all", stdin=json.dumps(job))
             assert remedy in release.sh("kubectl logs -l job-name; kubectl delete jobs --all").stdout  # Argo CD stops there
-        stops_at_a_narrow_policy(release)
         with Writers(release, "etcd-tls", "root") as writers:
             release.sh("helm upgrade etcd coracle-*.tgz --reuse-values --set image.tag=$IMAGE_TAG --timeout 30m")
             writers.await_progress()
@@ -206,14 +195,9 @@ def upgrades_from_the_old_chart():
         assert not voters.items() & release.voters().items()
 
 
-def upgrades_from_the_chart_of_0_5_0():
-    """With --reuse-values, the values that 0.6.0 added are missing."""
-    upgrades_from_the_previous_chart("earlier", "0.5.0")
-
-
-def upgrades_from_the_previous_chart(name="previous", tag="previous"):
-    with Release(name, auth={"enabled": True}) as release:
-        release.sh(f"helm install etcd $NODE/{tag}/packaging/helm/coracle -f values.yaml --set image.tag={tag} --timeout 30m")
+def upgrades_from_the_previous_chart():
+    with Release("previous", auth={"enabled": True}) as release:
+        release.sh("helm install etcd $NODE/previous/packaging/helm/coracle -f values.yaml --set image.tag=previous --timeout 30m")
         release.sh("kubectl rollout restart statefulset/etcd; kubectl rollout status statefulset/etcd")  # adds an annotation
         voters, before = release.voters(), release.uids()
         upgrade = "helm upgrade etcd coracle-*.tgz --reuse-values --set image.tag=$IMAGE_TAG --timeout 30m"
@@ -480,14 +464,14 @@ def moves_from_bitnami_and_grows_a_volume():
 
 
 def runs_the_manifests():
-    """First those of 0.3.0, and then today's over them."""
+    """First those of the previous release, and then today's over them."""
     with Release("coracle") as release:
         def copy_manifests(root):
             release.sh(f"mkdir -p packaging; cp -r {root}/packaging/container packaging;"
                        'sed -i "s/:latest/:$IMAGE_TAG/; s/200m/20m/" packaging/container/*.yaml')
 
         rollout = "\nkubectl rollout status statefulset/etcd"
-        copy_manifests("$NODE/0.3.0")
+        copy_manifests("$NODE/previous")
         release.sh("kubectl delete namespace coracle\n" + manual("Kubernetes", "containers.md") + rollout)
         copy_manifests(ROOT)
         release.sh("kubectl apply -f packaging/container/kubernetes.yaml" + rollout)
@@ -513,10 +497,10 @@ if __name__ == "__main__":
     need("promtool")
     chosen = real_node.enter()
     add_custom_kinds()
-    run_cases([recovers_from_disasters, upgrades_from_the_old_chart, moves_from_bitnami_and_grows_a_volume, runs_the_manifests,
+    run_cases([recovers_from_disasters, keeps_old_names_and_certificates, moves_from_bitnami_and_grows_a_volume, runs_the_manifests,
                takes_back_failed_changes, takes_back_failed_changes_with_helm_4, upgrades_from_the_previous_chart,
                upgrades_while_a_member_is_down, changes_values_and_back, has_a_parent_that_expects_bitnami, abandons_a_restore,
-               upgrades_from_the_chart_of_0_5_0, follows_git, manages_users, applies_without_hooks, is_a_subchart, checks_values],
+               follows_git, manages_users, applies_without_hooks, is_a_subchart, checks_values],
               only=chosen, at_once=3)
     if not chosen:
         check_all_ran()

@@ -25,7 +25,6 @@ from harness.programs import need, run
 VERSION = foreign.KUBERNETES.split("=")[1]
 CONTROLLER = os.environ.get("CORACLE_CONTROLLER", "")
 CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
-OLD_RELEASES = {"0.3.0": "b46ba1e", "0.5.0": "9ad6997", "previous": foreign.PREVIOUS_COMMIT}  # by the tags of their images
 
 
 def pack_image(path, names, programs):
@@ -66,11 +65,12 @@ def pack_programs(path, tag, folder):
                 Path(foreign.program("container-runtime"), "usr/bin/busybox")])
 
 
-def pack_old_releases(folder):
-    """Their images, and TAG/packaging below the folder."""
-    for tag, commit in OLD_RELEASES.items():
-        pack_programs(folder / f"{tag}.tar", tag, foreign.program("coracle-" + commit))
-        run("bash", "-ec", f'set -o pipefail; git -C "$0" archive --prefix={tag}/ {commit} packaging | tar -xC "$1"', ROOT, folder)
+def pack_previous_release(folder):
+    """Its images with the tag `previous`, and previous/packaging below the folder."""
+    pack_programs(folder / "previous.tar", "previous", foreign.program(foreign.PREVIOUS))
+    (folder / "previous").mkdir()
+    run("bash", "-ec", 'set -o pipefail; git -C "$0" archive "$1" packaging | tar -xC "$2"', ROOT, foreign.PREVIOUS_COMMIT,
+        folder / "previous")
 
 
 def environment(folder, programs):
@@ -109,7 +109,7 @@ def enter():
     with tempfile.TemporaryDirectory(prefix="coracle-node-", dir="/tmp") as work:
         folder = Path(work)
         pack_kubernetes(folder)
-        pack_old_releases(folder)
+        pack_previous_release(folder)
         if (static_build := os.environ.get("CORACLE_STATIC_BUILD", "")) == "none":
             pack_programs(folder / "coracle-new-image.tar", "new", Path(sys.argv[1], "src/cmd"))
         else:

@@ -82,9 +82,9 @@ def fail_other_members(release):
 
 
 def confines_a_bad_value():
-    """Already in the upgrade from 0.5.0, whose chart has no canary."""
+    """Already in the upgrade from the previous release."""
     with Release("canary", tls=PLAIN) as release:
-        release.sh("helm install etcd $NODE/0.5.0/packaging/helm/coracle -f values.yaml --set image.tag=0.5.0 --timeout 30m")
+        release.sh("helm install etcd $NODE/previous/packaging/helm/coracle -f values.yaml --set image.tag=previous --timeout 30m")
         release.values["resources"]["requests"]["memory"] = TOO_MUCH
         with stuck_rollout(release, IN_TWO_STEPS):
             fail_other_members(release)
@@ -177,12 +177,12 @@ def switches_between_all_rollouts():
                 assert strategy["type"] == ("RollingUpdate" if rollout else "OnDelete"), strategy
                 assert strategy.get("rollingUpdate", {}).get("partition") == partition, (helm, rollout, strategy)
 
-            release.sh("helm install etcd $NODE/0.5.0/packaging/helm/coracle -f values.yaml --no-hooks")
+            release.sh("helm install etcd $NODE/previous/packaging/helm/coracle -f values.yaml --no-hooks")
             for rollout in (True, "canary", False, True, False, "canary", True, "canary"):
                 release.upgrade("--no-hooks", rollout=rollout)
                 expect(rollout)
             release.sh("helm rollback etcd 1 --no-hooks")
-            expect("of 0.5.0's chart")
+            expect("of the previous chart")
             for version, has_partition in ("1.36.9", False), ("1.37.0-eks-1", True):
                 text = release.sh(f"helm template $NODE/coracle-*.tgz -f values.yaml --set rollout=true --kube-version {version}").stdout
                 assert ("{partition: 0" in text) == has_partition

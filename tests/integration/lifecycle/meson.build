@@ -12,8 +12,3 @@ process_tests += [
   ['lifecycle-forced', 'ordinary', [files('forced_test.py'), etcd_exe, etcdutl_exe]],
   ['lifecycle-upgrade', 'ordinary', [files('upgrade_test.py'), etcd_exe]],
 ]
-# auth-upgrade begins with cedb421. Every run takes the oldest of these, and 6631ab3, which has no set in tests/data.
-foreach commit : ['8ee299e', '14e6a3c', 'b46ba1e', '6631ab3', '9ad6997', '8e56dcf', '8dfdf80', '3c01424']
-  process_tests += [['lifecycle-upgrade-' + commit, 'release', [files('upgrade_test.py'), etcd_exe, commit],
-    {'rotates': commit not in ['8ee299e', '6631ab3']}]]
-endforeach

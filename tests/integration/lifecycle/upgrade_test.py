@@ -1,9 +1,7 @@
-"""A cluster of an earlier release is upgraded one member at a time, under writers, and keeps its keys and its lease.
-To the previous release it is also rolled back. Each member leads once after its change.
+"""A cluster of the previous release is upgraded one member at a time, under writers, and then rolled back. It keeps its
+keys and its lease. Each member leads once after its change.
 
-    upgrade_test.py ETCD [COMMIT]
-
-COMMIT names an older release.
+    upgrade_test.py ETCD
 """
 import sys
 
@@ -30,14 +28,14 @@ def check_lease(member):
         assert answer.TTL > 0 and list(answer.keys) == [b"leased"], answer
 
 
-def main(ours, commit=None):
-    earlier = foreign.program("coracle-" + commit) + "/etcd" if commit else foreign.previous()
+def main(ours):
+    earlier = foreign.previous()
     with Cluster(earlier, 3, ["--snapshot-count=50"]) as cluster, cluster.logs_on_failure():
         with Client(cluster.members[0]) as client:
             client.grant(3600, LEASE)
             client.put(b"leased", lease=LEASE)
         load = Load(cluster.members, pause_s=0.01).start()
-        for program in [ours] if commit else [ours, earlier]:
+        for program in ours, earlier:
             for member in cluster.members:
                 member.stop()
                 load.wait_more(60)

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """`member can-stop` with each kind of server, without /metrics, and with answers that are hard to cause.
 
-Arguments: etcd, etcdctl, the schema, [releases]."""
+Arguments: etcd, etcdctl, the schema."""
 import concurrent.futures
 import sys
 
@@ -24,8 +24,7 @@ def can_stop(address, name, *flags, status=0):
 
 
 def with_a_port_for_grpc_alone():
-    release = foreign.program("coracle-b46ba1e") + "/etcd" if sys.argv[4:] else ETCD
-    cluster = Cluster([ETCD, foreign.etcd("3.7"), release])
+    cluster = Cluster([ETCD, foreign.etcd("3.7"), foreign.previous()])
     addresses = ["127.0.0.1:%d" % port for port in free_ports(3)]
     for member, address in zip(cluster.members, addresses, strict=True):
         member.flags = ["--listen-client-http-urls=http://" + member.client, "--listen-client-urls=http://" + address,

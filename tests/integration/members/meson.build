@@ -9,8 +9,6 @@ process_tests += [
   ['members-commands-all', 'release', [files('commands_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, 'all']],
   ['members-health', 'ordinary', [files('health_test.py'), etcd_exe, etcdctl_exe, disk_fault]],
   ['members-can-stop', 'ordinary', [files('can_stop_test.py'), etcd_exe, etcdctl_exe, proto_descriptor_set]],
-  ['members-can-stop-releases', 'release', [files('can_stop_test.py'), etcd_exe, etcdctl_exe, proto_descriptor_set,
-    'releases']],
   ['members-replicas', 'ordinary', [files('replicas_test.py'), etcd_exe, etcdutl_exe]],
   ['members-replicas-all', 'release', [files('replicas_test.py'), etcd_exe, etcdutl_exe, 'all']],
   ['members-names', 'ordinary', [files('names_test.py'), etcd_exe], {'fronts': 0}],

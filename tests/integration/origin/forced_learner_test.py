@@ -2,7 +2,7 @@
 
     forced_learner_test.py ETCD ETCDUTL [VOTERS]
 
-VOTERS is etcd-3.7 or coracle-3c01424, for voters that run that program."""
+VOTERS is etcd-3.7, for voters that run that program."""
 import shutil
 import signal
 import sys
@@ -11,13 +11,12 @@ from pathlib import Path
 from harness import foreign
 from harness.client import wait_same
 from harness.membership import add_learner, remove
-from harness.origins import Stopped, freeze, jumps_of, release_tools, shown, wait_one_history, write
+from harness.origins import Stopped, freeze, jumps_of, shown, wait_one_history, write
 from harness.programs import run
 from harness.verdict import leave
 
 ETCD, ETCDUTL, *OTHER = sys.argv[1:]
-IS_EARLIER_RELEASE = OTHER == ["coracle-3c01424"]
-VOTERS = ETCD if not OTHER else release_tools(*OTHER).etcd if IS_EARLIER_RELEASE else foreign.program(*OTHER)
+VOTERS = foreign.program(*OTHER) if OTHER else ETCD
 FORCE = "--force-new-cluster"
 REMOVED = "the member has been permanently removed from the cluster"  # Bitnami's start script then deletes the data
 DELETE, KEEP = "data-dir used by this member must be removed", "keep this member's data"
@@ -57,8 +56,6 @@ def a_lost_site_is_given_up(voters, standby):
     silent.signal(signal.SIGCONT)
     silent.wait_exit(0)
     dead.start().wait_exit(0, 1)
-    if IS_EARLIER_RELEASE:
-        assert all(voter.log_lines("keep its data") for voter in voters)
     if OTHER:
         return
     for voter in voters:

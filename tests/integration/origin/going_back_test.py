@@ -1,23 +1,15 @@
-"""A cluster of an earlier release keeps its history's ID, or gets one at the end of its upgrade. Members can go back to
-that release and come again, and never take each other for another history.
+"""A cluster of the previous release keeps its history's ID. Members can go back to that release and come again, and
+never take each other for another history.
 
-Arguments: etcd, etcdctl, etcdutl, the release."""
+Arguments: etcd."""
 import sys
 
+from harness import foreign
 from harness.client import wait_same
-from harness.origins import (
-    OTHER_HISTORY,
-    Stopped,
-    history_of,
-    release_tools,
-    shown,
-    wait_one_history,
-    write,
-)
+from harness.origins import OTHER_HISTORY, Stopped, history_of, shown, wait_one_history, write
 from harness.verdict import leave
 
-NEW, OLD = sys.argv[1], release_tools(sys.argv[4]).etcd
-OLD_HAS_IDS = sys.argv[4] != "coracle-14e6a3c"
+NEW, OLD = sys.argv[1], foreign.previous()
 
 
 def move(member, binary, writes=1):
@@ -41,21 +33,20 @@ def move_by_snapshot(member, binary):
 
 with Stopped(OLD, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"]) as three, three.logs_on_failure():
     first, second, third = members = three.start().members
-    before = wait_one_history(members) if OLD_HAS_IDS else 0
+    before = wait_one_history(members)
     for early in first, second:
         early.stop()  # after a kill it could replay the whole log, and would then be right to draw an ID
         move(early, NEW)
     assert history_of(first) == history_of(second) == before
     move(third, NEW)
-    upgraded = wait_one_history(members)
+    assert wait_one_history(members) == before
 
-    # If the release has no IDs, only the third keeps the file with the ID, which the others must wait for.
     move(third, OLD)
     for binary, how in ((OLD, move_by_snapshot), (NEW, move)):
         how(first, binary)
         how(second, binary)
     move(third, NEW)
-    assert wait_one_history(members) == upgraded or (not OLD_HAS_IDS and third.log_lines("applied snapshot"))
+    assert wait_one_history(members) == before
 
     # The old release opens a store that this one has received.
     move_by_snapshot(first, NEW)

@@ -1,16 +1,17 @@
 """A restored store never meets an old log, whichever tool restored it and whichever server wrote the log.
 
-Arguments: etcd, etcdctl, etcdutl; an older release of ours to take the place of etcd 3.7."""
+Arguments: etcd, etcdctl, etcdutl."""
 import os
 import shutil
 import sys
 
-from harness.origins import Stopped, etcd_tools, refused, release_tools, restore, shown, write
+from harness import kept
+from harness.origins import Stopped, etcd_tools, refused, restore, shown, write
 from harness.snapshots import Tools
 from harness.verdict import leave
 
-OURS = Tools(*sys.argv[1:4])
-OTHER = release_tools(sys.argv[4]) if sys.argv[4:] else etcd_tools()
+OURS = Tools(*map(os.path.abspath, sys.argv[1:4]))
+OTHER = etcd_tools()
 APART = "do not belong together"
 
 
@@ -35,16 +36,29 @@ def old_log_is_refused(server, tool, was_restored):
             member.stop()
 
         restore(tool, snapshot, member)
-        refused(member, APART, member.dir, member.wal_dir, "restore again")
+        check_refusals(member, revision)
 
-        shutil.rmtree(member.wal_dir)
-        refused(member, "no write-ahead log", member.wal_dir, member.dir + "/member/wal", "move its files")
 
-        shutil.copytree(member.dir + "/member/wal", member.wal_dir)
-        assert run(member, OURS, 1) == revision + 1
-        member.kill()
-        member.start().wait_healthy()
-        assert shown(member)[0] == revision + 1
+def kept_log_is_refused(name, restores_again):
+    with kept.use_sockets(Stopped(OURS.etcd, log_apart=True)) as cluster:
+        member, = cluster.members
+        kept.unpack("old-logs-1/" + name, cluster.dir)
+        if restores_again:
+            restore(OURS, cluster.dir + "/snapshot", member)
+        check_refusals(member, 11)
+
+
+def check_refusals(member, revision):
+    refused(member, APART, member.dir, member.wal_dir, "restore again")
+
+    shutil.rmtree(member.wal_dir)
+    refused(member, "no write-ahead log", member.wal_dir, member.dir + "/member/wal", "move its files")
+
+    shutil.copytree(member.dir + "/member/wal", member.wal_dir)
+    assert run(member, OURS, 1) == revision + 1
+    member.kill()
+    member.start().wait_healthy()
+    assert shown(member)[0] == revision + 1
 
 
 def log_of_another_founding_is_refused():
@@ -92,6 +106,8 @@ def log_may_lie_in_the_data_directory():
 for case in [(OURS, OURS, False), (OURS, OURS, True), (OURS, OTHER, False), (OTHER, OURS, False),
              (OTHER, OTHER, False), (OTHER, OTHER, True)]:
     old_log_is_refused(*case)
+for case in ("founded", False), ("founded", True), ("restored", False):
+    kept_log_is_refused(*case)
 log_of_another_founding_is_refused()
 restored_log_is_not_replayed_alone()
 log_may_lie_in_the_data_directory()

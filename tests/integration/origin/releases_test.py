@@ -1,20 +1,18 @@
-"""Origins never part a healthy cluster: its members move one at a time to this release, back, and on again, and
-receive snapshots from each side meanwhile.
+"""Origins never part a healthy cluster: its members move one at a time to this release, back to the previous one, and
+on again, and receive snapshots from each side meanwhile.
 
-Arguments: etcd, etcdctl, etcdutl, and the other release unless it is the previous one."""
+Arguments: etcd, etcdctl, etcdutl."""
 import os
 import shutil
 import sys
 
-from harness import foreign
 from harness.client import wait_same
-from harness.origins import MISMATCH, Stopped, release_tools, restore, write
+from harness.origins import MISMATCH, Stopped, previous_tools, restore, write
 from harness.snapshots import Tools
 from harness.verdict import leave
 
 OURS = Tools(*sys.argv[1:4])
-RELEASE = sys.argv[4] if sys.argv[4:] else foreign.PREVIOUS
-OLD = release_tools(RELEASE)
+OLD = previous_tools()
 
 
 def roll(cluster, tools):
@@ -44,13 +42,12 @@ with Stopped(OLD.etcd, 3, ["--snapshot-count=10", "--snapshot-catchup-entries=5"
     three.start()
     for side in (OLD, OURS):
         roll(three, side)
-    if RELEASE != "coracle-8ee299e":  # which sends no store on request
-        roll(three, OLD)
-        storeless = three.members[0]
-        storeless.stop()
-        shutil.rmtree(storeless.dir + "/member/store")
-        storeless.binary = OURS.etcd
-        storeless.start().wait_healthy()
-        wait_same(three.members)
+    roll(three, OLD)
+    storeless = three.members[0]
+    storeless.stop()
+    shutil.rmtree(storeless.dir + "/member/store")
+    storeless.binary = OURS.etcd
+    storeless.start().wait_healthy()
+    wait_same(three.members)
     assert not any(member.log_lines(MISMATCH) for member in three.members)
 leave()

@@ -12,7 +12,7 @@ from harness.origins import (
     Stopped,
     etcd_tools,
     origin_of,
-    release_tools,
+    previous_tools,
     restore,
     shown,
     wait_one_history,
@@ -24,7 +24,7 @@ from harness.verdict import leave, run_cases
 
 ETCD = os.path.abspath(sys.argv[1])
 OURS = Tools(ETCD, ETCD + "ctl", ETCD + "utl")
-EARLIER = release_tools("coracle-3c01424")
+EARLIER = previous_tools()
 UNKNOWN = "data that is not recorded"
 
 

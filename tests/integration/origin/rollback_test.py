@@ -1,8 +1,9 @@
 """Members that go back to snapshots of their disks or VMs return by catching up, and never differ in silence.
 
-Arguments: etcd, etcdctl, etcdutl, the library of disk faults; "releases" for the cases beside etcd and 0.3.0."""
+Arguments: etcd, etcdctl, etcdutl, the library of disk faults; and cases, or "etcd" for the one beside etcd."""
 import errno
 import functools
+import os
 import signal
 import struct
 import subprocess
@@ -10,7 +11,7 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import faults, foreign, membership, replacing, rot
+from harness import faults, foreign, kept, membership, replacing
 from harness.client import Client, attempt, error_of, post, wait_leader
 from harness.damage import crc32c
 from harness.findings import Report
@@ -21,10 +22,8 @@ from harness.origins import (
     copy_live,
     force,
     freeze,
-    grow,
     is_marked,
     refused,
-    release_tools,
     revert_followers,
     roll_back,
     shown,
@@ -357,11 +356,9 @@ def named_by_the_alarm():
         assert Client(named).get(b"key").kvs
 
 
-def old_release():
-    return release_tools("coracle-b46ba1e").etcd
-
-
-def under_a_leader_that_keeps_its_match(binary):
+def under_etcd():
+    """Its leader keeps what a follower has acknowledged."""
+    binary = foreign.etcd("3.7")
     with Stopped([ETCD, binary, binary], flags=STEADY) as cluster, cluster.logs_on_failure():
         ours, *others = cluster.start().members
         ours.stop()
@@ -373,79 +370,36 @@ def under_a_leader_that_keeps_its_match(binary):
         assert wait_whole(cluster.members) == revision
 
 
-def under_etcd():
-    under_a_leader_that_keeps_its_match(foreign.etcd("3.7"))
+def marked_by_0_3_0(name, size):
+    cluster = kept.use_sockets(Stopped(os.path.abspath(ETCD), size, STEADY))
+    kept.unpack("rollbacks-1/" + name, cluster.dir)
+    assert any(map(is_marked, cluster.members))
+    return cluster
 
 
-def under_the_old_release():
-    under_a_leader_that_keeps_its_match(old_release())
+def followers_marked_by_0_3_0():
+    with marked_by_0_3_0("followers", 5) as cluster, cluster.logs_on_failure():
+        assert wait_whole(cluster.start().members) == 23
 
 
-def only_the_old_release_has_the_newest_data():
-    with Stopped([old_release(), ETCD, ETCD], flags=STEADY) as cluster, cluster.logs_on_failure():
-        old = cluster.start().members[0]
-        assert membership.ctl(wait_leader(cluster.members), "move-leader", membership.id_of(old, old))[0] == 0
-        leader, reverted, revision = revert_followers(cluster, 2)
-        thaw_among(leader, reverted)
-        for member in reverted:
-            member.wait_for_log(ROLLED_BACK)
-        wait_for(lambda: doctor_at(reverted[0]).has("unknown", "newest-data", old.name + "  may have the newest data"),
-                 lambda: "the doctor names no older member:\n%s" % doctor_at(reverted[0]))
-        old.binary = ETCD
-        assert force(cluster, old) == revision
+def founder_marked_by_0_3_0():
+    with marked_by_0_3_0("founder", 1) as cluster, cluster.logs_on_failure():
+        assert wait_whole(cluster.start().members) == 2 and shown(cluster.members[0])[1] == b"the founder's value"
 
 
-def followers_marked_by_the_old_release():
-    with Stopped(old_release(), 5, STEADY) as cluster, cluster.logs_on_failure():
-        leader, reverted, revision = revert_followers(cluster.start(), 2)
-        thaw_among(leader, reverted)
-        for member in reverted:
-            assert member.wait_exit(1) and is_marked(member)
-        cluster.halt()
-        for member in cluster.members:
-            member.binary = ETCD
-        assert wait_whole(cluster.start().members) == revision
+def empty_founder_marked_by_0_3_0():
+    with marked_by_0_3_0("empty-founder", 1) as cluster:
+        refused(cluster.members[0], "member/replacing")
 
 
-def founder_marked_by_the_old_release(writes=1):
-    with Stopped(old_release(), 1, ["--strict-reconfig-check=false"]) as cluster, cluster.logs_on_failure():
-        first, second, _ = grow(cluster, old_release())
-        cluster.halt()
-        replacing.lose_disk(first)
-        first.start().wait_healthy()
-        if writes:
-            write(first, writes, b"the founder's value")
-            rot.wait_in_store(first, b"the founder's value")
-        second.start()
-        assert first.wait_exit(1) and is_marked(first)
-        first.binary = ETCD
-        if writes:
-            assert wait_whole([first.start()]) == 1 + writes
-        else:
-            refused(first, "member/replacing")
-
-
-def empty_founder_marked_by_the_old_release():
-    founder_marked_by_the_old_release(writes=0)
-
-
-def going_back_gives_no_vote():
-    with Stopped(ETCD, 3, STEADY) as cluster, cluster.logs_on_failure():
-        older = strand_follower(cluster)[1]
-        older.kill()
-        older.binary = old_release()
-        refused(older, "member/replacing")
-
-
-if sys.argv[5:] == ["releases"]:
-    run_cases([under_etcd, under_the_old_release, followers_marked_by_the_old_release, founder_marked_by_the_old_release,
-               empty_founder_marked_by_the_old_release, going_back_gives_no_vote, only_the_old_release_has_the_newest_data],
-              at_once=2)
+if sys.argv[5:] == ["etcd"]:
+    run_cases([under_etcd])
 else:
     run_cases([two_followers, two_followers_that_need_snapshots, hosts_in_turn, it_makes_no_majority,
                one_command_ends_the_wait, the_newest_copy_leads, the_leader_is_only_behind, a_fork_within_a_term,
                a_fork_that_the_leader_has_outgrown, named_by_the_alarm, a_majority_waits_for_the_operator,
                a_deposed_leader_has_not_applied_a_promotion, a_full_voter_is_not_awaited,
-               its_newer_data_holds_up_older_voters, the_leader_is_behind_a_rolled_back_follower],
+               its_newer_data_holds_up_older_voters, the_leader_is_behind_a_rolled_back_follower,
+               followers_marked_by_0_3_0, founder_marked_by_0_3_0, empty_founder_marked_by_0_3_0],
               only=sys.argv[5:], at_once=3)
 leave()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What earlier releases wrote opens whole. Each folder of tests/data holds the data directory of a member that was
-killed, a snapshot of it, and what both must give back.
+"""What earlier releases wrote opens whole. Each folder tests/data/format-* holds the data directory of a member that
+was killed, a snapshot of it, and what both must give back.
 
     kept_test.py ETCD                   opens them all
     kept_test.py ETCD --make FOLDER     writes a new folder, with that release's programs
@@ -19,14 +19,15 @@ from pathlib import Path
 
 from harness.client import b64, try_post
 from harness.cluster import Cluster
+from harness.kept import DATA
 from harness.snapshots import Tools
 from harness.verdict import leave
 from harness.waiting import PATIENCE_S, wait_for
 
-DATA = Path(__file__).resolve().parents[2] / "data"
 RELEASES = {"cedb421": "format-1", "8ee299e": "format-1-users", "14e6a3c": "format-1-origin",
-            "b46ba1e": "format-1-history", "9ad6997": "format-1-0.5.0", "8e56dcf": "format-1-0.6.0",
-            "8dfdf80": "format-1-0.6.1", "3c01424": "format-1-0.7.0", "730cf17": "format-1-0.8.0"}
+            "b46ba1e": "format-1-history", "6631ab3": "format-1-0.4.0", "9ad6997": "format-1-0.5.0",
+            "8e56dcf": "format-1-0.6.0", "8dfdf80": "format-1-0.6.1", "3c01424": "format-1-0.7.0",
+            "730cf17": "format-1-0.8.0"}
 HISTORY_IDS = {"format-1-history": 0x913547efd4358473}
 FLAGS = ["--enable-v2", "--bcrypt-cost=4"]
 PASSWORDS = {"root": "root's", "reader": "pässword", "writer": "changed"}

@@ -34,9 +34,9 @@ class Site:
                          "ETCDCTL_ENDPOINTS": self.member.client, "ETCDCTL_COMMAND_TIMEOUT": "60s",
                          "ETCDCTL_DIAL_TIMEOUT": "60s"}
 
-    def run(self, *words, program=BACKUP, status=0, **more):
+    def run(self, *words, status=0, **more):
         settings = self.settings | more | {"CLOCK_SHIFT_S": self.now - int(time.time())}
-        return run(program, *words, "--config=/dev/null", status=status,
+        return run(BACKUP, *words, "--config=/dev/null", status=status,
                    environment={name: str(value) for name, value in settings.items()}).stdout
 
     def back_up(self, writes=1, **more):
@@ -125,15 +125,21 @@ def etcd_without_a_bump():
         site.keeps_for_the_retention(good, site.back_up())
 
 
-def backups_of_0_6_0():
+def backups_without_attributes():
+    """As 0.6.0 has left them."""
+    def stripped(backup):
+        for name in os.listxattr(site.newest):
+            if name.startswith("user.coracle."):
+                os.removexattr(site.newest, name)
+        return backup
+
     with open_site() as site:
-        previous = {"program": foreign.program("coracle-8e56dcf") + "/etcd-backup"}
-        oldest = site.night(**previous)
+        oldest = stripped(site.night())
         site.back_up()
-        good = site.back_up(**previous)
+        good = stripped(site.back_up())
         site.restore(oldest, bump=10**6)
         site.back_up()
-        site.keeps_for_the_retention(good, site.back_up(**previous))
+        site.keeps_for_the_retention(good, stripped(site.back_up()))
 
 
 def the_closing_backup_is_not_copied():
@@ -240,7 +246,7 @@ def a_member_without_a_leader_displaces_nothing():
 
 def main():
     run_cases([two_wrong_restores_in_a_day, only_the_history_id_tells, etcd_without_a_bump,
-               backups_of_0_6_0, the_closing_backup_is_not_copied, local_midnight_lies_between,
+               backups_without_attributes, the_closing_backup_is_not_copied, local_midnight_lies_between,
                a_damaged_snapshot_proves_nothing, a_lower_revision_keeps_for_good, the_host_keeps_no_snapshot,
                a_restore_that_loses_nothing_keeps_nothing, a_forced_start_keeps_what_it_has_lost,
                a_member_without_a_leader_displaces_nothing],

@@ -1,5 +1,5 @@
 """Repairs that the release 14e6a3c has begun are finished. tests/data/repairs-1 holds the directories of three members
-for each step at which the third was killed. Their peer URLs are Unix sockets, so that they fit any machine.
+for each step at which the third was killed.
 
     kept_repairs_test.py ETCD ETCDCTL ETCDUTL DISK_FAULT [--make | CASE...]
 
@@ -11,7 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from harness import faults, membership, rot
+from harness import faults, kept, membership, rot
 from harness.client import Client, wait_same
 from harness.origins import Stopped, restore, shown, write
 from harness.replacing import ALL, segments, wait_ready
@@ -20,20 +20,17 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 TOOLS = Tools(*map(os.path.abspath, sys.argv[1:4]))
-DATA = Path(__file__).resolve().parents[2] / "data/repairs-1"
+DATA = kept.DATA / "repairs-1"
 RENAMES_BEFORE_KILL = {"doubted": 2, "cleared": 4, "joined": 8}
 
 
 def three():
-    cluster = Stopped(TOOLS.etcd, 3)
-    for member in cluster.members:
-        member.peer_url = member.listen_peer_url = "unix://%s:2380" % member.name
-    return cluster
+    return kept.use_sockets(Stopped(TOOLS.etcd, 3))
 
 
 def start(*members):
     for member in members:
-        member.start(cwd=member.cluster.dir)
+        member.start()
 
 
 def make(step):
@@ -74,7 +71,7 @@ def finish(step, keeps_id):
     if "--make" in sys.argv:
         return make(step)
     with three() as cluster, cluster.logs_on_failure():
-        subprocess.run(["tar", "--no-same-owner", "-C", cluster.dir, "-xf", DATA / (step + ".tar.xz")], check=True)
+        kept.unpack("repairs-1/" + step, cluster.dir)
         first, _, sick = cluster.members
         record = Path(sick.dir, "last-repair").read_text() if keeps_id else None
         sick.flags = [] if keeps_id else [ALL]

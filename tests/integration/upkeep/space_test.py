@@ -9,7 +9,7 @@ import hashlib
 import os
 import sys
 
-from harness import foreign
+from harness import kept
 from harness.client import Client, error_of, post, rpc, wait_leader
 from harness.cluster import Cluster
 from harness.disks import DISK_MIB, Disk
@@ -247,23 +247,14 @@ def segment_sizes(member):
 
 
 def giant_segments_of_an_earlier_release_shrink():
-    """That release copies all that a held sweep has marked into one segment."""
-    with Cluster(foreign.program("coracle-14e6a3c") + "/etcd") as cluster, cluster.logs_on_failure():
-        member, = cluster.members
-        client = Client(member)
-        for _ in range(150):
-            rewrite(client)
-        with StalledCall(member, RANGE, ALL_KEYS):
-            client.compact(rewrite(client))
-            wait_for(lambda: member.metric("etcd_debugging_mvcc_db_compaction_keys_total") >= 149 * KEYS, "the marks")
-            client.call("Defragment", rpc.DefragmentRequest())
-            wait_for(lambda: max(segment_sizes(member)) > 100 << 20, "a giant segment")
-            before = client.get(b"k", end=b"l").kvs
-            member.kill()
-        member.binary = ETCD
-        member.start().wait_healthy()
+    cluster = Cluster(ETCD)
+    member, = cluster.members
+    kept.unpack("giant-segment-1", cluster.dir)
+    assert max(segment_sizes(member)) > 100 << 20
+    with cluster, cluster.logs_on_failure():
         wait_for(lambda: sum(segment_sizes(member)) < 16 << 20, "the store shrinks")
-        assert Client(member).get(b"k", end=b"l").kvs == before
+        found = [(kv.key, kv.value, kv.mod_revision, kv.version) for kv in Client(member).get(b"k", end=b"l").kvs]
+        assert found == [(b"k%d" % n, VALUE, 2 + 150 * KEYS + n, 151) for n in range(KEYS)]
 
 
 CASES = [a_stalled_range_is_refused, a_stalled_range_at_a_follower, a_stalled_write_is_not_reported_as_undone,

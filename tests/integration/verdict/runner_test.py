@@ -10,7 +10,6 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from unittest import mock
 
 from harness import foreign
 from harness.foreign_needs import TESTS, needs_of
@@ -124,16 +123,6 @@ def the_parts_of_a_release_follow_the_measured_times(_folder):
     assert ["".join(test.name for test in part) for part in parts] == ["c", "abd"]
 
 
-def four_seeds_take_each_rotating_row_once(_folder):
-    def names(seed, topics=()):
-        with mock.patch.dict(os.environ, CORACLE_TEST_SEED=str(seed)):
-            return [test.name for test in chosen_tests(known, options_of("release", topics), {})]
-
-    known = [Test("old-%d" % n, frozenset(["release", "rotates" if n else ""]), (), {}, (), 1, True) for n in range(7)]
-    assert sorted(name for seed in range(5, 9) for name in names(seed)) == ["old-0"] * 3 + [test.name for test in known]
-    assert names(0, ["old"]) == [test.name for test in known]
-
-
 def only_a_release_heeds_the_measured_times(folder):
     jobs = [job(folder, "lone", timeout_s=99, is_parallel=False), job(folder, "short", timeout_s=1), job(folder, "long")]
     times = {it.key(): Measured(100 / it.test.timeout_s, 10**6) for it in jobs}
@@ -222,7 +211,7 @@ def a_row_needs_only_the_programs_that_it_names(_folder):
     assert not needs("article/tarball_test.py")
     assert needs("docker/compose_test.py") == {"docker", "docker-compose", "etcd-3.7", "etcdctl-3.7"}
     assert needs("archive/releases_test.py") == {foreign.PREVIOUS} and "minio" in needs("archive/versioned_test.py")
-    assert needs("lifecycle/upgrade_test.py", "b46ba1e") == {"coracle-b46ba1e", foreign.PREVIOUS}
+    assert "etcd-3.5" in needs("origin/forced_learner_test.py", "etcd-3.5") - needs("origin/forced_learner_test.py")
 
 
 with tempfile.TemporaryDirectory() as work:
@@ -231,5 +220,5 @@ with tempfile.TemporaryDirectory() as work:
                a_patch_takes_the_marked_rows_and_its_topics, a_row_needs_only_the_programs_that_it_names,
                a_topic_has_all_kinds_of_tests, one_case_runs_alone,
                passes_of_other_commits_are_named, the_parts_of_a_release_follow_the_measured_times,
-               four_seeds_take_each_rotating_row_once, only_a_release_heeds_the_measured_times,
+               only_a_release_heeds_the_measured_times,
                an_idle_row_overtakes_a_busy_one, only_whole_passes_are_saved, hosts_in_namespaces_have_a_fixed_weight], Path(work))

@@ -18,7 +18,7 @@ process_tests += [
     long_run],
   ['compare-preflight', 'ordinary', [files('preflight_test.py'), etcd_exe]],
   ['compare-preflight-releases', 'release', [files('preflight_test.py'), etcd_exe, '--settings', '120',
-    '--directories', '25', '--earlier', '8ee299e', '14e6a3c'], long_run],
+    '--directories', '25', '--previous'], long_run],
   ['compare-starts', 'ordinary', [files('starts_test.py'), etcd_exe, etcdctl_exe]],
   ['compare-starts-older', 'release', [files('starts_test.py'), etcd_exe, etcdctl_exe, '--seed', '2', '--starts', '200',
     '--endpoints', '200', '--older', '3.5.1', '3.5', '3.6', '3.7'], long_run],

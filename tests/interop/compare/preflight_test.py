@@ -1,9 +1,9 @@
-"""preflight_test.py ETCD [--seed N] [--settings N] [--directories N] [--earlier COMMIT...]
+"""preflight_test.py ETCD [--seed N] [--settings N] [--directories N] [--previous]
 
 For generated settings and directories, in a network of the test's own:
 
 - the preflight changes no file, and passes exactly if the member then starts;
-- settings that do not start have not started an earlier release either.
+- with --previous, settings that do not start have not started the previous release either.
 """
 import argparse
 import os
@@ -131,9 +131,9 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--settings", type=int, default=10)
     parser.add_argument("--directories", type=int, default=4)
-    parser.add_argument("--earlier", nargs="*", default=[])
+    parser.add_argument("--previous", action="store_true")
     options = parser.parse_args()
-    earlier = [foreign.program("coracle-" + commit) + "/etcd" for commit in options.earlier]
+    earlier = [foreign.previous()] if options.previous else []
     origins, faults = [options.etcd, debian_etcd()] if options.directories else [], []
     own_network.enter()
     own_network.ip("addr add 10.0.0.7/32 dev lo")

@@ -3,7 +3,6 @@ process_tests += [
   ['mixed-upkeep-3.6', 'release', [files('upkeep_test.py'), etcd_exe, '3.6']],
   ['mixed-upkeep-3.7', 'ordinary', [files('upkeep_test.py'), etcd_exe, '3.7']],
   ['mixed-replace', 'release', [files('replace_test.py'), etcd_exe, 'etcd-3.7']],
-  ['mixed-replace-8ee299e', 'release', [files('replace_test.py'), etcd_exe, 'coracle-8ee299e']],
 ]
 foreach kinds, tier : {'3.3,3.3,ours': 'release', '3.4,ours,ours': 'ordinary', '3.5,ours,ours': 'release',
                        '3.6,3.7,ours': 'release', '3.7,ours,ours': 'essential'}

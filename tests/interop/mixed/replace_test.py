@@ -5,7 +5,6 @@
 
 OTHER is a name for harness.foreign.program.
 """
-import os
 import sys
 
 from harness import foreign
@@ -17,8 +16,6 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 ETCD, OTHER = sys.argv[1], foreign.program(sys.argv[2])
-if os.path.isdir(OTHER):  # a release of ours has three programs
-    OTHER = os.path.join(OTHER, "etcd")
 
 
 def make_leader(cluster, member):

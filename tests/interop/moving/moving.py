@@ -1,12 +1,13 @@
 """What the tests of moving share: a cluster whose members change their program, asked through the
 JSON gateway, which every version has."""
 import argparse
+import contextlib
 import http.client
 import json
 import os
 import urllib.parse
 
-from harness import foreign, v2
+from harness import foreign, kept, v2
 from harness.client import b64
 from harness.cluster import Cluster, Member, free_ports, is_go_program
 from harness.programs import run
@@ -143,7 +144,7 @@ class MovingCluster(Cluster):
     def __init__(self, args, version, size, flags=(), tls=None):
         super().__init__([], flags=["--strict-reconfig-check=false", "--heartbeat-interval=50",
                                     "--election-timeout=500", *flags], tls=tls)
-        self.programs, self.ours = args.programs, os.path.join(args.programs, "etcd")
+        self.programs, self.ours = args.programs, os.path.abspath(os.path.join(args.programs, "etcd"))
         self.theirs, self.minor = foreign.etcd(version), version[:3]
         self.has_v2 = self.minor < "3.6"
         self.gateway, self.v2_flags = ("/v3beta/", []) if version == "3.3" else ("/v3/", ["--enable-v2"])
@@ -156,6 +157,14 @@ class MovingCluster(Cluster):
             member.start()
         self.settle()
         return self
+
+    @contextlib.contextmanager
+    def resumed(self, name):
+        """In place of `with`: runs our program on the members of tests/data/moved-1/NAME."""
+        self.members = [MovingMember(self, each, "existing") for each in kept.unpack("moved-1/" + name, self.dir)]
+        self.made = int(self.members[-1].name[1:]) + 1
+        with contextlib.ExitStack() as stack:
+            yield MovingCluster.start(stack.push(kept.use_sockets(self)), self.ours)
 
     def __exit__(self, kind, *unused):
         if kind:

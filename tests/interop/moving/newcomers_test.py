@@ -6,7 +6,6 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness import foreign
 from harness.client import b64
 from harness.cluster import http_get
 from harness.waiting import wait_for
@@ -57,10 +56,6 @@ def move_all(cluster, program):
     for member in cluster.members:
         cluster.swap(member, program)
     cluster.await_version("3.7")
-
-
-def release_0_6_0():
-    return foreign.program("coracle-8e56dcf") + "/etcd"
 
 
 def page(member, path):
@@ -118,10 +113,7 @@ def by_member_replace(args):
 
 
 def after_a_move_by_0_6_0(args):
-    with Past(args, args.version, 1) as cluster:
-        make_disputed_past(cluster)
-        move_all(cluster, release_0_6_0())
-        move_all(cluster, cluster.ours)
+    with Past(args, args.version, 0).resumed("disputed-" + args.version[:3]) as cluster:
         check_agrees(cluster, cluster.add(cluster.ours, as_learner=True))
 
 
@@ -182,11 +174,8 @@ def beside_a_lone_etcd(args):
 
 
 def replaced_under_0_6_0(args):
-    with Past(args, args.version, 3) as cluster:
-        make_disputed_past(cluster)
-        move_all(cluster, release_0_6_0())
-        new = cluster.replace(cluster.members[2], release_0_6_0())
-        move_all(cluster, cluster.ours)
+    with Past(args, args.version, 0).resumed("replaced-" + args.version) as cluster:
+        new = cluster.members[2]
         check_refuses(new)
         check_agrees(cluster, cluster.replace(new, cluster.ours))
 

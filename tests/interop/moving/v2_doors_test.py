@@ -1,7 +1,5 @@
 """Beside v3 authentication, the v2 API stays open for the clients that etcd served, and opens for nobody else."""
-import os
-
-from harness import foreign, v2
+from harness import v2
 from harness.client import b64
 
 from moving import MovingCluster, eventually, run_named
@@ -75,20 +73,12 @@ def enabled_beside_etcd(args):
 
 
 def upgraded(args):
-    """An earlier release has taken over from etcd, and served no stranger."""
-    earlier = os.path.join(foreign.program("coracle-14e6a3c"), "etcd")
+    """0.2.0 has taken over from etcd, and served no stranger."""
     for is_capped in (False, True):
-        with MovingCluster(args, args.version, 1) as cluster:
+        cluster = MovingCluster(args, args.version, 0)
+        cluster.password, cluster.our_flags = "secret", ["--cluster-version-max=3.4"] * is_capped
+        with cluster.resumed("v2-closed" + "-capped" * is_capped):
             member, = cluster.members
-            cluster.await_version(cluster.minor)
-            member.v2("PUT", "/k", value=1)
-            cluster.enable_authentication()
-            if is_capped:
-                cap(cluster)
-            cluster.swap(member, earlier)
-            cluster.await_version(cluster.minor if is_capped else "3.7")
-            assert member.http("GET", "/v2/keys/k")[0] in (401, 500)
-            cluster.swap(member, cluster.ours)
             assert stranger_gets(member) == stranger_gets(cluster.add(cluster.ours)) == 401
             assert v2.call(member.client, "PUT", "/k", ROOT, value=2)[0] == 200
             assert set(map(stranger_gets, cluster.members)) == {401}

@@ -4,7 +4,7 @@ import os
 import shutil
 from pathlib import Path
 
-from harness import foreign, v2
+from harness import v2
 from harness.archives import Archive
 from harness.client import b64, post, try_post
 from harness.cluster import debian_etcdctl, http_get
@@ -185,31 +185,18 @@ def archive(args):
         check_protected(member)
 
 
-def upgrade(args):
-    """An archiver of 0.3.0 that has been given the password keeps the v2 keys through a rolling upgrade."""
-    earlier = os.path.join(foreign.program("coracle-b46ba1e"), "etcd")
-    with MovingCluster(args, args.version, 3) as cluster:
-        first = cluster.members[0]
-        cluster.await_version(cluster.minor)
-        protect(first)
-        for member in cluster.members:
-            cluster.swap(member, earlier)
-        cluster.await_version("3.7")
-        write(first, "old")
-        kept = Archive(earlier + "-backup")
-        follower = kept.follow(cluster.endpoints(), AS_ROOT)
-        follower.wait_revision(first.revision())
-        for member in cluster.members:
-            assert "only root will get one" in preflight(member)
-            cluster.swap(member, cluster.ours)
-            findings = cluster.tool("etcdctl", "--endpoints", first.client, "doctor").stdout
-            assert ("get around v2 authentication" in findings) == (member is not cluster.members[-1]), findings
-        write(first)
-        follower.wait_revision(first.revision())
-        follower.stop()
+def moved_by_0_3_0(args):
+    """Its store and its archive hold v2 keys whose leases have no tag."""
+    with MovingCluster(args, args.version, 0).resumed("v2-users") as cluster:
+        member, = cluster.members
+        check_protected(member)
+        snapshots_need_root(member)
+        lease = post(member, "kv/range", {"key": NODE}, log_in(member, "root", "two"))["kvs"][0]["lease"]
+        assert "permission denied" in str(try_post(member, "lease/revoke", {"ID": lease}))
+        kept = Archive(cluster.ours + "-backup", cluster.dir + "/archive")
         kept.snapshot()
         restore(cluster, kept.output)
-        check_protected(first)
+        check_protected(member)
 
 
 def backups_from_etcd(args):
@@ -269,4 +256,4 @@ def backup_before_a_move(args):
 
 
 if __name__ == "__main__":
-    run_named(strangers, archive, upgrade, backups_from_etcd, reserved_key_in_etcd, backup_before_a_move)
+    run_named(strangers, archive, moved_by_0_3_0, backups_from_etcd, reserved_key_in_etcd, backup_before_a_move)

@@ -1,22 +1,20 @@
 """Members whose stores lack users say so, and get new stores by the manual's steps.
 
-    upgrade_test.py restored ETCD ETCDUTL   two of three members are restored from a snapshot without users
-    upgrade_test.py rolling ETCD            three members of the first release are upgraded under load
+Two of three members are restored from a snapshot without users.
+
+    repair_test.py ETCD ETCDUTL
 """
 import sys
 from pathlib import Path
 
-from harness import foreign
-from harness.client import Client
 from harness.cluster import Cluster, http_get
 from harness.damage import crc32c
-from harness.load import Load
 from harness.programs import run
 from harness.raw import number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
 
-from callers import FLAGS, READWRITE, Caller, check_team, expect, lock_up
+from callers import FLAGS, READWRITE, Caller, check_team, lock_up
 
 
 def repair(cluster, complete):
@@ -73,31 +71,5 @@ def restored(etcd, etcdutl):
         check_team(member)
 
 
-def rolling(etcd):
-    with Cluster(foreign.program("coracle-cedb421") + "/etcd", 3) as cluster:
-        load = Load(cluster.members, threads=3, pause_s=0.002).start()
-        admin = Caller(cluster.members[0])
-        for member in cluster.members:
-            member.stop()
-            member.binary = etcd
-            member.start().wait_healthy(60)
-            if member is admin.member:  # the two others skip these entries
-                admin.add_user("root")
-                admin.add_user("team", (READWRITE, "team/", "team0"))
-            assert "too old to check permissions" in admin.error("Auth/AuthEnable")
-        repair(cluster, admin.member)
-        load.wait_more()
-        wait_for(lambda: not admin.error("Auth/AuthEnable"), "the repaired members have reported")
-        root = admin.log_in("root")
-        load.stop()
-        for member in cluster.members:
-            check_team(member)
-        root.must("Auth/AuthDisable")
-        for member in cluster.members:
-            root.at(member).error("KV/Range", "caught up")
-            expect(load.missing(Client(member)), 0)
-        print(load.done(), "writes were acknowledged and kept")
-
-
 if __name__ == "__main__":
-    leave({"restored": restored, "rolling": rolling}[sys.argv[1]](*sys.argv[2:]))
+    leave(restored(*sys.argv[1:]))
