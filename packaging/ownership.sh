@@ -4,8 +4,8 @@
 
 BACKUP_UNITS="etcd-backup.timer etcd-backup.service etcd-archive.service etcd-drill.timer etcd-drill.service"
 
-# Each of our units has this line, which systemd ignores. Up to 0.6.1 they had only the words below. Keep
-# those in the units, because an older installer looks for them. Ansible's host.py has a tested copy.
+# Each of our units has this line, which systemd ignores. Units that 0.6.1 or earlier has left on a
+# host have only the words below. Ansible's host.py has a tested copy.
 UNIT_MARK="^X-Coracle=yes$"
 OLD_SERVER_WORDS="^Description=.*\(Coracle\)$"
 OLD_BACKUP_WORDS="etcd-backup\(8\)|^Description=(A .* of etcd's .* each night|Metrics of etcd's backups)$"

@@ -248,13 +248,10 @@ groups:
           summary: "The clocks of {{ $labels.instance }} and member {{ $labels.To }} differ."
           runbook_url: "file:///usr/share/doc/coracle/docs/reference/problems.md#clock"
 
-      # The member decides what is due. Before 0.5.0 it does not, and 14 days count.
+      # The member decides what is due.
       - alert: EtcdCertificateExpiring
         expr: |
-          (coracle_tls_certificate_expiry_seconds{job=~".*etcd.*"} and coracle_tls_certificate_expiring{job=~".*etcd.*"} == 1)
-            or
-          (coracle_tls_certificate_expiry_seconds{job=~".*etcd.*", certificate!="remote"} < 14 * 86400
-            unless coracle_tls_certificate_expiring{job=~".*etcd.*"})
+          coracle_tls_certificate_expiry_seconds{job=~".*etcd.*"} and coracle_tls_certificate_expiring{job=~".*etcd.*"} == 1
         for: 1m
         labels: {severity: warning}
         annotations:

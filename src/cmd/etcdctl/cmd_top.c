@@ -202,8 +202,8 @@ static bool print_missing(FILE *to, const struct top *self, const char *label)
         if (why)
             (void)fprintf(to, "%s: %s\n", label, why);
         else if (result->status == GRPC_UNIMPLEMENTED)
-            (void)fprintf(to, "%s: %s does not count its load; it runs etcd or an older Coracle\n",
-                          label, answer->endpoint);
+            (void)fprintf(to, "%s: %s does not count its load; it runs etcd\n", label,
+                          answer->endpoint);
         else
             (void)fprintf(to, "%s: %s: %s\n", label, answer->endpoint, ctl_error_text(ctl, result));
     }

@@ -94,10 +94,9 @@ static struct client_result ask_at(struct ctl *ctl, const char *url,
                                    const struct client_method *method, struct arena *arena)
 {
     static const Coraclepb__HealthRequest empty = CORACLEPB__HEALTH_REQUEST__INIT;
-    uint64_t more_ms = method == &client_inspect_examine ? EXAMINE_MS : 0;
     const struct client_request request = {.method = method,
                                            .message = &empty.base,
-                                           .timeout_ms = ctl_timeout_ms(ctl) + more_ms,
+                                           .timeout_ms = ctl_timeout_ms(ctl),
                                            .arena = arena};
     return member_call_at(ctl, url, &request);
 }
@@ -113,15 +112,8 @@ const Coraclepb__HealthResponse *member_ask_health(struct ctl *ctl,
     Doctorpb__Chart *chart = CHART_NEW(arena, Chart, chart);
     chart->member_id = id;
     struct bytes page = client_metrics_fetch(status->url, ctl->tls, ctl_timeout_ms(ctl), arena);
-    /* Under --listen-client-http-urls, 0.3.0 tells its condition only in its chart. */
-    if (!page.len) {
-        result = ask_at(ctl, status->url, &client_inspect_examine, arena);
-        const Coraclepb__ExamineResponse *examined = (const void *)result.response;
-        if (examined && examined->n_charts)
-            chart->condition = examined->charts[0]->condition;
-        else if (result.status != GRPC_UNIMPLEMENTED)
-            return NULL;
-    }
+    if (!page.len && result.status != GRPC_UNIMPLEMENTED)
+        return NULL;
     result = ask_at(ctl, status->url, &client_maintenance_status, arena);
     chart->is_leaderless = !result.response;
     if (result.response)

@@ -48,7 +48,7 @@ void adapter_read_metrics(Doctorpb__Chart *chart, struct bytes page, struct aren
     int64_t quota =
         client_metrics_value(page, "etcd_server_quota_backend_bytes", chart->quota_bytes);
     chart->quota_bytes = quota < 0 ? -1 : quota;
-    /* etcd's quota limits its file, and that of our earlier releases the bytes in use. */
+    /* etcd's quota limits its file, and ours the bytes in use. */
     bool is_ours = client_metrics_value(page, "coracle_leases", -1) >= 0;
     const char *used =
         is_ours ? "etcd_mvcc_db_total_size_in_use_in_bytes" : "etcd_mvcc_db_total_size_in_bytes";

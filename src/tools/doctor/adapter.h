@@ -1,6 +1,6 @@
-/* The list of problems (server/problems.h) for those that report none: etcd, Coracle before 0.4.0,
- * and stand-ins. What they do tell goes into a chart, and the chart gives the list.
- * Thread: any.  Owns: nothing. */
+/* The list of problems (server/problems.h) for those that report none: etcd, stand-ins, and
+ * members that refuse the caller. What they do tell goes into a chart, and the chart gives the
+ * list. Thread: any.  Owns: nothing. */
 #pragma once
 
 #include "client/metrics_page.h"

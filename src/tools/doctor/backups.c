@@ -3,7 +3,6 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "base/units.h"
-#include "io/disk.h"
 #include "systemd/environment_file.h"
 #include "tls/files.h"
 
@@ -13,7 +12,6 @@
 #include <fnmatch.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
@@ -37,24 +35,20 @@ static int64_t age_max_s(const char *text, struct arena *arena)
     return text[digits] == 'd' ? number * 24 * HOUR_S : number;
 }
 
-/* A snapshot from a night with a wrong clock must not hide that backups have ended.
- * Returns the bytes of all snapshots. */
-static uint64_t find_newest(struct host_backups *self, struct arena *arena)
+/* A snapshot from a night with a wrong clock must not hide that backups have ended. */
+static void find_newest(struct host_backups *self, struct arena *arena)
 {
     struct utsname names;
-    uint64_t bytes = 0;
     DIR *listing = uname(&names) == 0 ? opendir(self->folder) : NULL;
     self->is_unreadable = !listing && errno != ENOENT;
     if (!listing)
-        return 0;
+        return;
     const char *pattern = arena_printf(arena, "etcd-snapshot-" DAY "-%s.db", names.nodename);
     for (const struct dirent *entry; (entry = readdir(listing));) {
         struct stat facts;
         if (fnmatch(pattern, entry->d_name, 0) != 0 ||
             fstatat(dirfd(listing), entry->d_name, &facts, 0) != 0)
             continue;
-        bytes += (uint64_t)facts.st_size;
-        self->largest_bytes = MAX(self->largest_bytes, (uint64_t)facts.st_size);
         int64_t age_s = time(NULL) - facts.st_mtime;
         if (age_s < -HOUR_S || (self->has_snapshot && age_s >= self->age_s))
             continue;
@@ -62,7 +56,6 @@ static uint64_t find_newest(struct host_backups *self, struct arena *arena)
         self->age_s = age_s;
     }
     (void)closedir(listing);
-    return bytes;
 }
 
 static bool has_recent_snapshot(const struct host_backups *self)
@@ -70,36 +63,8 @@ static bool has_recent_snapshot(const struct host_backups *self)
     return self->has_snapshot && self->age_s <= self->age_max_s;
 }
 
-static struct backup_disk disk_of(const char *folder, uint64_t old_bytes)
-{
-    struct stat facts;
-    struct io_disk disk;
-    if (stat(folder, &facts) != 0 || io_disk_of_path(folder, &disk).code || !disk.size_bytes)
-        return (struct backup_disk){0};
-    return (struct backup_disk){facts.st_dev, disk.free_bytes + old_bytes};
-}
-
-/* On a tight disk, etcd-backup deletes up to two snapshots, but not the newest one or two. */
-static void look_at_snapshots(struct host_backups *self, const struct environment_line *variables,
-                              struct arena *arena)
-{
-    uint64_t bytes = find_newest(self, arena), keep = 0;
-    (void)number_read_unsigned(environment_file_value(variables, "BACKUP_KEEP", "14"), 10, &keep)
-        .code;
-    uint64_t kept_bytes = keep ? MIN(bytes, (keep > 2 ? 2 : 1) * self->largest_bytes) : bytes;
-    if (has_recent_snapshot(self))
-        self->nightly = disk_of(self->folder, MIN(bytes - kept_bytes, 2 * self->largest_bytes));
-}
-
-static void look_at_archive(struct host_backups *self, const struct environment_line *variables,
-                            struct arena *arena)
-{
-    self->archive = disk_of(environment_file_value(variables, "BACKUP_ARCHIVE", ""), 0);
-}
-
 /* The folder is often on a file server, and a dead one blocks its callers for good. */
-static void look_in_child(struct host_backups *self, typeof(look_at_snapshots) *look,
-                          const struct environment_line *variables, struct arena *arena)
+static void look_in_child(struct host_backups *self, struct arena *arena)
 {
     int ends[2];
     struct host_backups found = *self;
@@ -108,7 +73,7 @@ static void look_in_child(struct host_backups *self, typeof(look_at_snapshots) *
         return;
     pid_t child = fork();
     if (child == 0) {
-        look(&found, variables, arena);
+        find_newest(&found, arena);
         _exit(write(ends[1], &found, sizeof(found)) < 0);
     }
     (void)close(ends[1]);
@@ -148,10 +113,7 @@ struct host_backups backups_look(const char *settings_path, const char *secrets_
     struct host_backups self = {
         .folder = environment_file_value(variables, "BACKUP_DIR", "/backups"),
         .age_max_s = age_max_s(environment_file_value(variables, "BACKUP_MAX_AGE", "26h"), arena)};
-    struct host_backups other = self; /* a dead archive must not hide the snapshots */
-    look_in_child(&self, look_at_snapshots, variables, arena);
-    look_in_child(&other, look_at_archive, variables, arena);
-    self.archive = other.archive;
+    look_in_child(&self, arena);
     bool is_used =
         has_recent_snapshot(&self) || *environment_file_value(variables, "BACKUP_ARCHIVE", "");
     self.lack_user = is_used && knows_secrets &&

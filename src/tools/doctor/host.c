@@ -327,6 +327,7 @@ err host_open(struct host *self, const struct host_options *options, const char 
     arena_init(&self->arena, 8192);
     self->facts.start.arena = &self->arena;
     arena_init(&self->config.arena, 256);
+    self->facts.may_skip_release = strcmp(getenv("CORACLE_PREFLIGHT") ?: "", "off") == 0;
     TRY(enter(self, &member, ret_reason));
     config_done(&self->config);
     self->has_config = load_config(self, &member);

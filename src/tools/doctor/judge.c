@@ -29,6 +29,7 @@ void doctor_judge_preflight(const struct charts *charts, const struct host_facts
 {
     const struct review self = {charts, host, out, out->arena, .is_preflight = true};
     judge_start(&self);
+    judge_upgrade_path(&self);
     judge_busy_port(&self);
     judge_owner(&self);
     judge_handshakes(&self);

@@ -5,12 +5,10 @@
 #include "doctor/charts.h"
 #include "doctor/findings.h"
 
-enum host_clock { HOST_CLOCK_UNKNOWN, HOST_CLOCK_SYNCHRONISED, HOST_CLOCK_ADRIFT };
+/* The oldest release that this one may run beside. Any patch release of it will do. */
+#define OLDEST_PEER_RELEASE "0.8.0"
 
-struct backup_disk {
-    uint64_t device;      /* 0: no backups go there, or it is no folder */
-    uint64_t spare_bytes; /* free, or held by old backups that would make way */
-};
+enum host_clock { HOST_CLOCK_UNKNOWN, HOST_CLOCK_SYNCHRONISED, HOST_CLOCK_ADRIFT };
 
 struct host_backups {
     const char *folder; /* NULL: nobody has looked */
@@ -18,8 +16,6 @@ struct host_backups {
     bool has_snapshot;
     bool lack_user;           /* etcd-backup is in use, and does not log in */
     int64_t age_s, age_max_s; /* of the newest one */
-    uint64_t largest_bytes;
-    struct backup_disk nightly, archive;
 };
 
 /* What only `etcd doctor` can know: the facts of its own host that no chart has. A text is NULL if
@@ -39,8 +35,9 @@ struct host_facts {
     const char *uncertified_url;    /* advertised to clients, and not in the certificate */
     const char *uninvited;          /* has asked with --wait, and is not in the list */
     bool is_log_locked;             /* a member runs, whether it answers or not */
-    bool is_guess;   /* the unit hides settings or mounts, and no member shows them */
-    bool has_waited; /* --wait: the other hosts should have answered */
+    bool is_guess;         /* the unit hides settings or mounts, and no member shows them */
+    bool has_waited;       /* --wait: the other hosts should have answered */
+    bool may_skip_release; /* CORACLE_PREFLIGHT=off */
     enum host_clock clock;
     struct host_backups backups;
 };

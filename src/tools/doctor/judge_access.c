@@ -105,7 +105,7 @@ static void judge_peer_port(const struct review *self, const Doctorpb__Chart *ch
                    "Give the members an authority of their own, or set --peer-cert-allowed-cn.");
 }
 
-/* At etcd a stranger can make itself the v3 root. Earlier releases show it the v2 keys. */
+/* At etcd a stranger can make itself the v3 root. */
 static void judge_v2_users(const struct review *self)
 {
     bool has_only_v2_users = false;
@@ -122,7 +122,7 @@ static void judge_v2_users(const struct review *self)
     }
 }
 
-/* etcd and our earlier releases do not say whom they admit. For this host the settings do. */
+/* etcd does not say whom it admits. For this host the settings do. */
 static struct charts with_own_settings(const struct review *self)
 {
     const struct host_facts *host = self->host;

@@ -239,7 +239,7 @@ static void judge_newest(const struct review *self)
     const char *newest = found.member->name;
     const char *ends = TEXT(self, "ends at term %" PRIu64 ", entry %" PRIu64, found.member->term,
                             found.member->index);
-    if (untold) /* etcd and earlier releases */
+    if (untold) /* etcd */
         review_say(
             self, FINDING_UNKNOWN, "newest-data", untold,
             TEXT(self, "may have the newest data; the newest other log, on %s, %s", newest, ends),
@@ -297,7 +297,7 @@ static void judge_gaps(const struct review *self)
                    "no answer, so settings, clock and disk are not checked", NULL);
     if (others)
         review_say(self, FINDING_UNKNOWN, "etcd", others,
-                   "etcd and older releases do not tell their settings, disks and certificates",
+                   "etcd does not tell its settings, disks and certificates",
                    "Compare the settings by hand.");
     if (secret_count > 1)
         review_say(self, FINDING_UNKNOWN, "shared-secret", secrets,

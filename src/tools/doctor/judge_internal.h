@@ -25,6 +25,7 @@ void judge_access(const struct review *self);
 void judge_opening(const struct review *self);
 /* The parts of those that make up the preflight. They need a host. */
 void judge_start(const struct review *self);
+void judge_upgrade_path(const struct review *self);
 void judge_busy_port(const struct review *self);
 void judge_owner(const struct review *self);
 /* The preflight's only look at links. judge_ports says more. */

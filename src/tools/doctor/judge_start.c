@@ -47,6 +47,36 @@ void judge_start(const struct review *self)
                    "Correct --data-dir or --wal-dir before the next start.");
 }
 
+/* Only a rolling upgrade fails: this member serves with another program, beside a member that is
+ * too old and serves too. Anything else may be a recovery, which must never wait for an upgrade. */
+void judge_upgrade_path(const struct review *self)
+{
+    const struct host_facts *host = self->host;
+    const Doctorpb__Chart *own = host->running;
+    const char *names = NULL;
+    bool old_one_serves = false;
+    for (size_t i = 0; host->planned && i < self->charts->count; i++) {
+        const Doctorpb__Chart *chart = self->charts->items[i];
+        if (chart->kind != DOCTORPB__KIND__MEMBER || review_is_own_host(self, chart->name) ||
+            strverscmp(chart->release, OLDEST_PEER_RELEASE) >= 0)
+            continue;
+        names = judge_list(self, names, chart->name);
+        old_one_serves |= !chart->is_leaderless;
+    }
+    if (!names)
+        return;
+    bool is_rolling = old_one_serves && own && !own->is_leaderless &&
+                      strcmp(own->release, host->planned->release) != 0;
+    bool stops = is_rolling && !host->may_skip_release;
+    review_say(
+        self, stops ? FINDING_FAIL : FINDING_WARN, "upgrade-path", host->name,
+        TEXT(self, "would run beside a release before " OLDEST_PEER_RELEASE ", on %s", names),
+        stops ? "Upgrade all members to " OLDEST_PEER_RELEASE
+                " first, or stop them all and "
+                "upgrade them together. CORACLE_PREFLIGHT=off overrides this."
+              : "That mix is not tested, so upgrade those members too.");
+}
+
 void judge_busy_port(const struct review *self)
 {
     if (self->host->busy_port)

@@ -2,32 +2,25 @@
 
 #include "base/check.h"
 #include "base/etcd_version.h"
-#include "storage/disk_need.h"
 #include "tls/files.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
-#include <sys/param.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define OUTPUT_BYTES_MAX ((size_t)64 << 10)
 #define SILENCE_MS       30000
-#define METADATA_BYTES   (UINT64_C(1) << 20) /* that etcd-backup counts beside a snapshot */
 
 #define TEXT(...) arena_printf(&host->arena, __VA_ARGS__)
 
+/* A release of etcd. */
 struct predecessor {
-    const char *name;            /* NULL: not known */
-    struct cluster_version etcd; /* zeros for a release of ours */
-    const char *release;         /* of etcd: "3.5.9" */
-    bool obeys_ca_file;          /* as a flag or variable */
-    bool obeys_other_keys;       /* guards in a file under a name that etcd ignores */
-    bool lets_backups_fill_disk; /* its etcd-backup leaves the member no reserve */
+    const char *name; /* NULL: not known, or a release of ours */
+    struct cluster_version etcd;
+    const char *release; /* "3.5.9" */
 };
 
 static bool is_etcd_until(const struct predecessor *old, unsigned minor)
@@ -38,9 +31,9 @@ static bool is_etcd_until(const struct predecessor *old, unsigned minor)
 /* ── Which program ───────────────────────────────────────────────────────────────────────────── */
 
 /* Empty if the program cannot be run. It gets no variable, so it cannot take one for a setting. */
-static const char *output_of(struct host *host, const char *flag)
+static const char *version_text(struct host *host)
 {
-    char *argv[] = {TEXT("%s", host->old_program), TEXT("%s", flag), NULL}, *none[] = {NULL};
+    char *argv[] = {TEXT("%s", host->old_program), TEXT("--version"), NULL}, *none[] = {NULL};
     char *text = arena_alloc(&host->arena, OUTPUT_BYTES_MAX + 1);
     posix_spawn_file_actions_t actions;
     int ends[2];
@@ -79,7 +72,7 @@ static const char *value_after(struct host *host, const char *text, const char *
 static struct predecessor identify(struct host *host)
 {
     struct predecessor old = {0};
-    const char *said = host->old_program ? output_of(host, "--version") : "";
+    const char *said = host->old_program ? version_text(host) : "";
     const char *ours = value_after(host, said, "Coracle Version: ");
     const char *version = ours ? NULL : value_after(host, said, "etcd Version: ");
     if (!version && host->takes_over &&
@@ -88,12 +81,6 @@ static struct predecessor identify(struct host *host)
     if (version && err_ok(cluster_version_parse(bytes_str(version), &old.etcd))) {
         old.name = TEXT("etcd %s", version);
         old.release = version;
-        old.obeys_ca_file = is_etcd_until(&old, 3);
-    } else if (ours && !host->takes_over) {
-        old.name = TEXT("Coracle %s", ours);
-        old.obeys_ca_file = strstr(output_of(host, "--help"), " --ca-file");
-        old.obeys_other_keys = !bytes_has_prefix(bytes_str(ours), BYTES_LIT("0.1."));
-        old.lets_backups_fill_disk = strverscmp(ours, "0.4") < 0;
     }
     return old;
 }
@@ -165,8 +152,7 @@ static bool has_ignored(const struct predecessor *old, const struct config *conf
 {
     bool is_ca_file = (which == CONFIG_trusted_ca_file && config->old_ca_file) ||
                       (which == CONFIG_peer_trusted_ca_file && config->old_peer_ca_file);
-    return config->other_name[which] && !(is_ca_file && old->obeys_ca_file) &&
-           !(config->from_file && old->obeys_other_keys);
+    return config->other_name[which] && !(is_ca_file && is_etcd_until(old, 3));
 }
 
 static void compare_guards(struct host *host, const struct predecessor *old)
@@ -223,7 +209,7 @@ static bool predates(struct host *host, const struct predecessor *old, const cha
 
 static void compare_for_clients(struct host *host, const struct predecessor *old)
 {
-    for (size_t i = 0; old->release && i < sizeof(client_changes) / sizeof(client_changes[0]); i++)
+    for (size_t i = 0; i < sizeof(client_changes) / sizeof(client_changes[0]); i++)
         if (predates(host, old, client_changes[i].since) &&
             (client_changes[i].scope == ALWAYS || !host->is_auth_off))
             host_say(host, FINDING_WARN, "change",
@@ -306,34 +292,6 @@ static void compare_versions(struct host *host, const struct predecessor *old)
                  "learners and lease checkpoints work only once no member runs etcd 3.3", "");
 }
 
-/* ── Backups ─────────────────────────────────────────────────────────────────────────────────── */
-
-static bool is_on_device(const char *path, uint64_t device)
-{
-    struct stat facts;
-    return stat(path, &facts) == 0 && facts.st_dev == device;
-}
-
-static void compare_reserve(struct host *host, const struct predecessor *old, const char *setting,
-                            struct backup_disk disk)
-{
-    const Doctorpb__Chart *running = host->facts.running;
-    if (!old->lets_backups_fill_disk || !running ||
-        !(is_on_device(host->config.data_dir, disk.device) ||
-          is_on_device(host->config.wal_dir, disk.device)))
-        return;
-    uint64_t data_bytes = (uint64_t)MAX(running->used_bytes, 0);
-    uint64_t backup_bytes = MAX(data_bytes, host->facts.backups.largest_bytes) + METADATA_BYTES;
-    uint64_t need_bytes = storage_disk_reserve(data_bytes) + backup_bytes;
-    if (disk.spare_bytes < need_bytes)
-        host_say(host, FINDING_FAIL, "change",
-                 TEXT("unlike in %s, backups leave the member a reserve on its disk, so those to "
-                      "%s would stop",
-                      old->name, setting),
-                 TEXT("Free %" PRIu64 " MiB, or choose another disk in /etc/etcd/backup.conf.",
-                      ((need_bytes - disk.spare_bytes) >> 20) + 1));
-}
-
 void predecessor_compare(struct host *host)
 {
     const char *dir = host->config.data_dir;
@@ -350,7 +308,7 @@ void predecessor_compare(struct host *host)
             host_say(host, FINDING_UNKNOWN, "change",
                      "the version of the etcd that ran here is not known",
                      "Name its program with --replaces.");
-    } else if (old.etcd.major && !is_etcd_until(&old, ETCD_VERSION_MINOR)) {
+    } else if (!is_etcd_until(&old, ETCD_VERSION_MINOR)) {
         host_say(host, FINDING_FAIL, "change",
                  TEXT("%s belongs to %s, whose data cannot be taken over", dir, old.name), "");
     } else if (is_etcd_until(&old, 2)) {
@@ -361,7 +319,5 @@ void predecessor_compare(struct host *host)
         compare_for_clients(host, &old);
         compare_versions(host, &old);
         compare_defaults(host, &old);
-        compare_reserve(host, &old, "BACKUP_DIR", host->facts.backups.nightly);
-        compare_reserve(host, &old, "BACKUP_ARCHIVE", host->facts.backups.archive);
     }
 }

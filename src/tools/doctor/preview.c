@@ -159,7 +159,6 @@ static void report_log_end(struct host *host, const struct observation *seen)
     const struct wal_log_recovery *log = &seen->boot->log_recovery;
     if (seen->facts.log != PART_INTACT || member_runs(host))
         return;
-    /* The playbooks up to 0.6.1 read the text. */
     const char *text =
         TEXT("its log ends at term %" PRIu64 ", entry %" PRIu64 ", in cluster %" PRIx64,
              log->last_term, log->last_index, seen->boot->cluster_id);

@@ -284,7 +284,7 @@ static void warn_of_past(struct drill *self)
     if (outcome == FOLLOW_DRILL_SKIPPED)
         (void)fputs("Warning: there is no disk space to restore the older moment\n", stderr);
     self->has_past_failed = outcome == FOLLOW_DRILL_FAILED;
-    if (self->has_past_failed) /* the playbooks up to 0.6.1 look for "the present restores" */
+    if (self->has_past_failed)
         (void)fprintf(stderr,
                       "Warning: the present restores, but an older moment does not; run "
                       "etcd-backup verify [%s]\n",

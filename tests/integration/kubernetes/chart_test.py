@@ -4,10 +4,11 @@
     chart_test.py
 """
 import re
+import shutil
 import tempfile
 from pathlib import Path
 
-from harness import foreign
+from harness import foreign, kept
 from harness.programs import run
 from harness.verdict import run_cases
 
@@ -90,9 +91,36 @@ def a_finished_restore_withdraws_no_password(_):
         assert done.stdout == withdrawn, variables
 
 
+def old_values_still_render(chart):
+    """With --reuse-values, the defaults of the chart that was installed first take the place of today's."""
+    with tempfile.TemporaryDirectory() as folder:
+        run("tar", "-C", folder, "-xf", chart)
+        for release in "0.3.0", "0.5.0":
+            shutil.copy(kept.DATA / f"helm-1/values-{release}.yaml", folder + "/coracle/values.yaml")
+            assert "kind: StatefulSet" in template(folder + "/coracle", EVERY_POD + ",auth.enabled=true").stdout
+
+
+def only_a_rolling_upgrade_may_not_skip_a_release(chart):
+    previous = re.search(r"Coracle Version: (\d+)\.(\d+)", run(foreign.previous(), "--version").stdout)
+    older, step, newer = ("%s.%d.0" % (previous[1], int(previous[2]) + n) for n in (-1, 0, 1))
+    script = """. "$0/common.sh"; . "$0/jobs.sh"; etcd() { echo "Coracle Version: $IMAGE"; }
+        members=$(for version in $RUNS; do echo "$version id started voter"; done)
+        fetch_briefly() { version=${1#*etcd-}; echo "coracle_build_info{version=\\"${version%.etcd:*}\\"} 1"; }
+        check_upgrade_path"""
+    for runs, image, more, stops in [
+            ([step, older], newer, {}, True), ([older, older], step + "+1.gabc", {}, True), ([step, newer], newer, {}, False),
+            ([older, older], step, {}, False), ([older], newer, {}, False), ([older, older], newer, {"RESTORE_ID": "a"}, False),
+            ([older, older], newer, {"RESTORE_ID": "a", "RESTORE_IS_DONE": "true"}, True)]:
+        done = run("sh", "-c", script, foreign.ROOT / "packaging/helm/coracle/files", status=int(stops),
+                   environment={"CLUSTER": "etcd", "RESTORE_ID": "", "IMAGE": image, "RUNS": " ".join(runs)} | more)
+        assert (f"runs {older}: upgrade to {step} first" in done.stderr) == stops, done.stderr
+    for values, checks in ("replicas=3", True), ("preflight=false", False), ("rollout=false", False):
+        assert bool(re.search(r"(?m)^ *check_upgrade_path$", template(chart, values).stdout)) == checks, values
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as work:
         run_cases([refuses_mistakes, a_name_stays_text, a_digest_pins_every_image, asks_a_users_issuer_for_no_new_name,
                    an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password, an_undo_may_name_a_pod,
-                   long_names_give_valid_labels],
+                   long_names_give_valid_labels, old_values_still_render, only_a_rolling_upgrade_may_not_skip_a_release],
                   run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())

@@ -46,13 +46,13 @@ def check_drill_alert(work):
 
 
 def check_certificate_alert(work):
-    """A member decides what is due. One of 0.4.0 has only the first metric."""
-    days_and_verdict = {"short-lived": (1, 0), "due": (29, 1), "old-early": (15, None), "old-due": (13, None)}
+    """A member decides what is due."""
+    days_and_verdict = {"short-lived": (1, 0), "due": (29, 1)}
     labels = '{job="etcd",instance="%s",certificate="own",side="peer"}'
     series = [{"series": "coracle_tls_certificate_" + metric + labels % name, "values": f"{value}+0x90"}
               for name, (days, verdict) in days_and_verdict.items()
-              for metric, value in (("expiry_seconds", days * 86400), ("expiring", verdict)) if value is not None]
-    check_firing(work, "EtcdCertificateExpiring", series, 90, labels % "due", labels % "old-due")
+              for metric, value in (("expiry_seconds", days * 86400), ("expiring", verdict))]
+    check_firing(work, "EtcdCertificateExpiring", series, 90, labels % "due")
 
 
 def check_with_promtool(work):

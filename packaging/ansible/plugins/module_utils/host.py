@@ -125,9 +125,7 @@ class Host:
         self.change("dnf" if self.has("dnf") else "yum", "-y", *words)
 
     def preflight(self, program: Path, *flags: object) -> List[str]:
-        """Returns the findings' rules, and fails if the program would not start. Releases before 0.3.0 cannot tell."""
-        if "--preflight" not in "".join(self.attempt(program, "doctor", "--help")[1:]):
-            return []
+        """Returns the findings' rules, and fails if the program would not start."""
         status, output, errors = self.attempt(program, "doctor", "--preflight", "-w", "json", *flags)
         findings = json.loads(output)["findings"] if output.startswith("{") else []
         if status:
@@ -138,7 +136,8 @@ class Host:
         return [finding["rule"] for finding in findings]
 
     def check_settings(self, settings: str) -> None:
-        """Fails if the member would not start with this text as its etcd.conf."""
+        """Fails if the member would not start with this text as its etcd.conf. That is no upgrade."""
+        os.environ["CORACLE_PREFLIGHT"] = "off"
         with tempfile.NamedTemporaryFile(dir="/run", prefix="etcd.conf.", buffering=0) as file:
             file.write(settings.encode())
             self.preflight(PROGRAM, "--unit", self.unit_property("etcd.service", "FragmentPath"),

@@ -29,9 +29,9 @@ from ..module_utils.host import (BACKUP_SETTINGS, SETTINGS, TEXTFILES, TLS, Fail
 
 ARCHIVER_START_S = 30
 NEW_TIMELINE_S = 60  # for so long, etcd-backup allows that the earlier cluster may still write its timeline
-# A failed drill names its problem. Releases up to 0.6.1 have only the words.
-LACKS_SPACE = r".*\[backup-space]|not enough (disk space|inodes).*|no space left on device"
-AWAITS_TIMELINE = r"\[archive-timeline]|a restore takes|--timeline"
+# In the errors of a failed drill.
+LACKS_SPACE = r".*\[backup-space]|no space left on device"
+AWAITS_TIMELINE = r"\[archive-timeline]|--timeline"
 UNITS = Path("/etc/systemd/system")
 # A host need not have a node exporter, and RHEL ships none. So systemd serves the two files.
 METRICS_SOCKET = """[Unit]
@@ -76,7 +76,6 @@ def switch(host: Host, unit: str, on: bool) -> None:
 
 
 def wants_drills(host: Host) -> bool:
-    """Releases before 0.3.0 cannot drill."""
     return (host.is_enabled("etcd-archive.service") and setting("BACKUP_ARCHIVE_DRILL_INTERVAL") not in ("0", "0s") and
             bool(setting("BACKUP_ARCHIVE")) and host.unit_property("etcd-drill.timer", "LoadState") == "loaded")
 

@@ -7,6 +7,7 @@ author: Coracle maintainers
 options:
   path: {description: The deb or RPM on the host., type: path, required: true}
   takeover: {description: Our empty RPM that replaces the distribution's package etcd., type: str}
+  preflight: {description: The value of CORACLE_PREFLIGHT., type: str}
   state:
     description:
       - C(checked) runs the package's preflight, and returns whether an installation is C(due), and the C(version).
@@ -118,6 +119,8 @@ def install(host: Host, package: Path) -> None:
 
 
 def main(host: Host) -> Optional[Result]:
+    if host.params["preflight"]:
+        os.environ["CORACLE_PREFLIGHT"] = host.params["preflight"]
     if host.params["state"] == "checked":
         return check(host, Path(host.params["path"]))
     ran = host.process() is not None
@@ -133,5 +136,5 @@ def main(host: Host) -> Optional[Result]:
 
 
 if __name__ == "__main__":
-    Host(path={"type": "path", "required": True}, takeover={},
+    Host(path={"type": "path", "required": True}, takeover={}, preflight={},
          state={"choices": ["checked", "installed"], "required": True}).serve(main)

@@ -175,8 +175,6 @@ def survey(host: Host) -> Result:
     found.update(inspect(host, data_dir), by_hand=by_hand, data_dir=str(data_dir), client_url=url,
                  is_configured=is_configured,
                  has_programs=bool(programs), own={name: own[name] for name in REPORTED_SETTINGS if name in own},
-                 lacks_can_stop=bool(programs and
-                                     "can-stop" not in host.attempt(programs / "etcdctl", "member", "-h")[1]),
                  outsiders=network.members_among(host.params["outsiders"], host.params["authority"]))
     return {"survey": {**found, **(ask_member(host, url) if found["runs"] else {})}}
 

@@ -65,8 +65,7 @@ def save(host: Host, programs: Path, source: Path, last_index: int) -> str:
         said = host.run(programs / "etcdutl", "snapshot", "salvage", DOWNLOAD, "--data-dir", copy, "-w", "json")
     finally:
         shutil.rmtree(copy)
-    in_words = re.search(r"\(entry (\d+)\)", said)  # releases up to 0.6.1 ignore -w
-    if (int(in_words.group(1)) if in_words else json.loads(said)["index"]) < last_index:
+    if json.loads(said)["index"] < last_index:
         raise Failure(f"the snapshot ends before entry {last_index}. Is the disk full? {said}")
     os.chown(DOWNLOAD, host.params["snapshot_for"], -1)
     return str(DOWNLOAD)
@@ -75,9 +74,7 @@ def save(host: Host, programs: Path, source: Path, last_index: int) -> str:
 def log_end_of(report: Result) -> Result:
     for finding in report.get("findings", []):
         if finding["rule"] == "log-end":
-            # Releases up to 0.6.1 have no values.
-            in_words = re.findall(r"(?:term|entry|in cluster) (\w+)", finding["text"])
-            return finding.get("values") or dict(zip(("term", "index", "cluster_id"), in_words))
+            return dict(finding["values"])
     return {}
 
 

@@ -190,8 +190,6 @@ class Cluster:
         return self.call("etcdctl", endpoints=endpoints, login=login, **arguments)
 
     def ask(self, *words: str, at: str = "", patience_s: int = 0) -> str:
-        if {"can-stop", "--promote"} & set(words) and self.here.survey.lacks_can_stop and self.playbook != "upgrade":
-            return self.run("etcdctl", *words, environment=self.environment()).stdout
         return str(self.etcdctl(at, words=list(words), timeout=patience_s)["output"])
 
     def change(self, *words: str) -> None:

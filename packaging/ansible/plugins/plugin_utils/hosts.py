@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import os
 import socket
 
 from ..module_utils import files
@@ -48,12 +49,13 @@ def upload(cluster: Cluster, source: str, target: str, mode: str) -> None:
 
 
 def check_package(cluster: Cluster, path: str) -> Result:
-    found = cluster.call("software", state="checked", path=path)
+    found = cluster.call("software", state="checked", path=path, preflight=os.environ.get("CORACLE_PREFLIGHT"))
     return {key: found[key] for key in ("due", "version", "v2") if key in found}
 
 
 def install_package(cluster: Cluster, path: str, takeover: str | None = None) -> None:
-    cluster.call("software", state="installed", path=path, takeover=takeover)
+    cluster.call("software", state="installed", path=path, takeover=takeover,
+                 preflight=os.environ.get("CORACLE_PREFLIGHT"))
 
 
 def sync_time(cluster: Cluster) -> None:

@@ -66,7 +66,6 @@ class Survey:
     staged: tuple[str, ...] = ()  # labels of restores
     set_aside: Mapping[str, str] = field(default_factory=dict)  # for each old-LABEL, the backup that has replaced it
     has_programs: bool = False  # Coracle's, from a package or the tarball
-    lacks_can_stop: bool = False  # their release is older than 0.3.0
     outsiders: tuple[str, ...] = ()  # members that the inventory lacks, and that answer this host
     # The host's own settings.
     by_hand: bool = False

@@ -82,8 +82,7 @@ def require_own_settings(members: list[Member], joining: list[Member]) -> None:
     refuse((m.host for m in members if not m.survey.by_hand),
            "has no settings of etcd. This cluster was set up by hand, so install the package there, give the host its "
            "settings and certificates, and do not start it.")
-    refuse((m.host for m in members if not m.survey.has_programs or m.survey.lacks_can_stop),
-           "has etcd, or a Coracle before 0.3.0. Use upgrade first.")
+    refuse((m.host for m in members if not m.survey.has_programs), "has etcd. Use upgrade first.")
     refuse((m.host for m in members if m.survey.own.get("wal-dir") or
             m.survey.own.get("force-new-cluster", "").lower() in ("true", "t", "1")),
            "has --wal-dir or --force-new-cluster, which these playbooks do not support.")

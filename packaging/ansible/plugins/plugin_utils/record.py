@@ -61,7 +61,7 @@ class Record:
     def save(self, folder: Path) -> bool:
         return files.write(folder / "record.json", json.dumps(asdict(self), indent=2, sort_keys=True).encode())
 
-    # Only these two know the stage's keys. The file keeps them apart, because the playbooks of 0.6 may read it.
+    # Only these two know the stage's keys.
     @property
     def restore_stage(self) -> Restore:
         if not self.restore:

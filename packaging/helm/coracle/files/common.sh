@@ -23,6 +23,17 @@ list_members() {
         s|^(\w+), (\w+), [^,]*, $SCHEME://$CLUSTER-([0-9]+)\.$CLUSTER:2380,.* |\3 \1 \2 |p" | sort -rn)
 }
 
+# BusyBox's `timeout` leaves an orphan, which etcd as process 1 would never reap.
+fetch_briefly() {
+    wget -qO - -Y off "$1" 2>&1 &
+    for _ in $(seq 15); do
+        sleep 0.2
+        kill -0 $! || return 0
+    done
+    kill $! || :
+    wait
+} 2>/dev/null
+
 look_up() { nslookup "$1.$(grep -o "$NAMESPACE\.svc\.[^ ]*" /etc/resolv.conf | head -n 1)" 2>/dev/null; }
 count_voters() { echo "$members" | grep -c ' started voter' || :; }
 last_error() { tail -n 1 /dev/shm/error 2>/dev/null || :; }

@@ -1,17 +1,6 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # Which cluster this volume holds, and which ones the Pods serve. It precedes member.sh.
 
-# BusyBox's `timeout` leaves an orphan, which etcd as process 1 would never reap.
-fetch_briefly() {
-    wget -qO - -Y off "$1" 2>&1 &
-    for _ in $(seq 15); do
-        sleep 0.2
-        kill -0 $! || return 0
-    done
-    kill $! || :
-    wait
-} 2>/dev/null
-
 other_pods() { seq 0 $((REPLICAS - 1)) | sed "/^$ordinal$/d; s/^/$CLUSTER-/"; }
 
 # Prints lines of "POD ANSWER" for a page of each other Pod.
@@ -50,7 +39,7 @@ fetch_identities() (
 )
 
 # Counts the other Pods that have a quorum: $ours in this volume's cluster, and $theirs in another one.
-# That includes those $behind, which have our IDs and lack our committed entries. $untold run 0.5.0 or earlier.
+# That includes those $behind, which have our IDs and lack our committed entries.
 # A stale DNS record can lead to another release, whose answer does not count.
 # shellcheck disable=SC2120
 compare_identities() {
@@ -59,15 +48,14 @@ compare_identities() {
         function parse(text, into,   words, i) { for (i = split(text, words); i > 1; i -= 2) into[words[i - 1]] = words[i] "" }
         function differs(id) { return its[id] != mine[id] && its[id] != "0" && mine[id] != "0" }
         BEGIN { parse(own, mine) }
-        / 404 / { untold++ }
         index($0, "//" $1 domain) {
             parse($0, its)
             if (differs("cluster") || differs("history")) theirs++
             else if (its["index"] + 0 < mine["index"] + 0) behind++
             else ours++
         }
-        END { print ours + 0, theirs + behind, untold + 0, behind + 0 }')
-    ours=$1 theirs=$2 untold=$3 behind=$4
+        END { print ours + 0, theirs + behind, behind + 0 }')
+    ours=$1 theirs=$2 behind=$3
 }
 
 is_outnumbered() { [ "$theirs" -gt 0 ] && [ "$theirs" -ge "$ours" ]; }
@@ -88,7 +76,7 @@ mark_stray() {
 fits_beside_majority_of() { [ "${voters:-0}" != 0 ] && [ $((voters / 2 + 1 + $1 / 2 + 1)) -le "$1" ]; }
 
 # True for a copy from before a scale-up, if it could elect a leader among the Pods that do not serve.
-is_outgrown() { fits_beside_majority_of "$(count_voters)" && [ $(($(count_voters) - ours - untold)) -gt $((voters / 2)) ]; }
+is_outgrown() { fits_beside_majority_of "$(count_voters)" && [ $(($(count_voters) - ours)) -gt $((voters / 2)) ]; }
 
 # A volume with too few voters lets a larger cluster start first, counted from the last start of an etcd.
 # It cannot wait for ever, because the new Pods of a scale-up may never get a node.

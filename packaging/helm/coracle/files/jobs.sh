@@ -45,6 +45,22 @@ check_quota() {
         fail "ETCD_QUOTA_BACKEND_BYTES would be $quota, but $used bytes are in use"
 }
 
+series_of() { echo "$1" | awk -F . '{ print $1 * 1000 + $2 }'; }
+
+# As `etcd doctor --preflight` does. It stops no restore, no lone member, and no image on the way to that release.
+check_upgrade_path() {
+    oldest_peer=0.8.0
+    [ -z "$RESTORE_ID" ] || [ -n "$HAS_RUN" ] || return 0
+    [ "$(echo "$members" | wc -l)" -gt 1 ] || return 0
+    image=$(etcd --version | sed -n 's/^Coracle Version: //p')
+    [ "$image" != "${image%+*}" ] || [ "$(series_of "$image")" -gt "$(series_of $oldest_peer)" ] || return 0
+    for ordinal in $(echo "$members" | cut -d ' ' -f 1); do
+        runs=$(fetch_briefly "http://$CLUSTER-$ordinal.$CLUSTER:2381/metrics" | sed -n 's/^coracle_build_info{version="\(.*\)".*/\1/p')
+        [ "$(series_of "${runs:-$oldest_peer}")" -ge "$(series_of $oldest_peer)" ] ||
+            fail "$CLUSTER-$ordinal runs $runs: upgrade to $oldest_peer first, or set preflight=false"
+    done
+}
+
 # Before 1.37, Kubernetes restarts the last outdated Pod first, even if another one is down. Since then, it restarts
 # all Pods together that have not been ready for minReadySeconds, as after an install or an outage.
 check_restart() {

@@ -2,7 +2,7 @@
 # A member's start, which may be killed at any point. One Pod creates the cluster, empty or from a
 # backup, and all others join as learners. packaging/helm/README.md has the rules and reasons.
 ordinal=${ETCD_NAME##*-} creator=${RESTORE_MEMBER:-0}
-# A rollback to chart 0.3.0 takes these variables away before it replaces this Pod.
+# They come from the ConfigMap, which a hook before Argo CD's first sync lacks.
 : "${PEERS:=$ETCD_INITIAL_ADVERTISE_PEER_URLS}" "${REPLICAS:=9}" "${AUTH:=}" "${BOOTSTRAP:=}"
 ETCDCTL_ENDPOINTS=$(echo "$PEERS" | sed s/:2380/:2379/g)
 cd "${ETCD_DATA_DIR%/*}" || exit
@@ -180,7 +180,7 @@ step_with_quorum() {
         may_run=yes
     elif [ -e data/stray ]; then
         stay_out
-    elif [ "$theirs" != 0 ] || [ $((ours + untold)) = 0 ] || { [ "$ours" = 0 ] && [ -n "$listed" ]; }; then
+    elif [ "$theirs" != 0 ] || [ "$ours" = 0 ]; then
         wait_because "the Pods that serve must say on port 2381 that they are one cluster"
     elif [ "${listed%% *}" = "$member" ]; then
         stay_out

@@ -12,10 +12,8 @@ describe_folder() (
     [ ! -e "$1/replaced-by-$RESTORE_UNDO" ] || claim=2
     identity=$(etcdutl identity --data-dir "$1" 2>/dev/null) || :
     for name in $(env | grep -o '^ETCD_\w*'); do unset "$name"; done
-    # Images up to 0.6.1 say it only in words.
     end=$(etcd doctor --preflight -w json --data-dir "$1" 2>/dev/null |
-        sed -n -e 's/.*"values":{"term":\([0-9]*\),"index":\([0-9]*\).*/\1,\2/p' \
-            -e 's/.*its log ends at term \([0-9]*\), entry \([0-9]*\).*/\1,\2/p')
+        sed -n 's/.*"values":{"term":\([0-9]*\),"index":\([0-9]*\).*/\1,\2/p')
     printf ' %s' "$1,$claim,$(own cluster),$(own history),$end"
 )
 
@@ -69,8 +67,8 @@ revisions_beyond() {
     saved=$(etcdutl snapshot status "$1" -w json | sed 's/.*"revision":\([0-9]*\).*/\1/')
     highest=$saved
     for each in $(data_folders | grep -vx "$origin"); do
-        revision=$(etcdutl snapshot salvage staging/other.db --data-dir "$each" -w json 2>/dev/null | # up to 0.6.1: words
-            sed -n -e 's/.*"revision":\([0-9]*\).*/\1/p' -e 's/.* revision \([0-9]*\) .*/\1/p')
+        revision=$(etcdutl snapshot salvage staging/other.db --data-dir "$each" -w json 2>/dev/null |
+            sed -n 's/.*"revision":\([0-9]*\).*/\1/p')
         rm -f staging/other.db
         [ -n "$revision" ] || echo "cannot read the revision of $each; restart the clients that cache keys" >&2
         [ "${revision:-0}" -le "$highest" ] || highest=$revision

@@ -75,20 +75,3 @@
     {{- fail (printf "in a restore all Pods mount the claim %s, which its access mode forbids: use restore.upload, and set preflight=false to check only the backup" .) }}
   {{- end }}
 {{- end }}
-{{- /* Chart 0.3.0 needed only port 2380 between the members. Other selectors than their label are not judged. */}}
-{{- if and (ne (toString .Values.preflight) "false") (not (.Values.networkPolicy).enabled) (lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "ETCDCTL_KEY" "") }}
-  {{- $app := include "coracle.app" . }}
-  {{- range $direction, $peers := dict "ingress" "from" "egress" "to" }}
-    {{- $open := "" }}
-    {{- range (lookup "networking.k8s.io/v1" "NetworkPolicy" $.Release.Namespace "").items }}
-      {{- range without (dig "podSelector" "matchLabels" dict .spec | values) $app | concat (dig "podSelector" "matchExpressions" list .spec) | empty | ternary (dig $direction list .spec) list }}
-        {{- if or (not (get . $peers)) (toJson . | regexMatch (printf `\b2380\b|"peer"|"%s"|\{"\w+Selector":\{\}\}|ipBlock|:"%s"` $app $.Release.Namespace)) }}
-          {{- $open = print $open (.ports | default (list 2379 2381) | toJson) }}
-        {{- end }}
-      {{- end }}
-    {{- end }}
-    {{- if and (regexMatch `\b2380\b|"peer"` $open) (not (regexMatch `endPort|\{"protocol"` $open)) (not (and (regexMatch `\b2379\b|"client"` $open) (regexMatch `\b2381\b|"metrics"` $open))) }}
-      {{- fail (printf "members now also need ports 2379 and 2381 of each other: add them to your NetworkPolicy's %s rule for port 2380, or set preflight=false if they are open" $direction) }}
-    {{- end }}
-  {{- end }}
-{{- end }}

@@ -135,6 +135,7 @@ fi
 {{- end }}
 exit_without_quorum
 {{ if $checks }}check_quota{{ end }}
+{{ if and $checks (ne (toString .Values.rollout) "false") }}check_upgrade_path{{ end }}
 remove_surplus_members
 {{ if and $checks (ne (toString .Values.rollout) "false") }}check_restart{{ end }}
 {{- end }}

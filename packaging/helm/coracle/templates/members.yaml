@@ -54,9 +54,8 @@ data:
   WITHDRAWN: "{{ range $user, $hash := include "coracle.revivableUsers" . | fromYaml }}
     {{- if lookup "v1" "ConfigMap" $.Release.Namespace (print $name "-password-" $hash) }}{{ $user }} {{ end }}{{ end }}"
   ETCD_INITIAL_CLUSTER: {{ include "coracle.eachMember" (list . "%[1]s=%[2]s:2380") }}
-  # Only a Pod of chart 0.3.0 reads the rest, if it restarts before the upgrade reaches it.
-  ETCD_INITIAL_CLUSTER_STATE: existing
-  {{- include "coracle.settings" . | nindent 2 }}
+  # By this, a subchart finds the cluster that has the release's own name (_helpers.tpl).
+  ETCD_DATA_DIR: /var/lib/etcd/data
 ---
 apiVersion: apps/v1
 kind: StatefulSet
