@@ -4,6 +4,7 @@ v2_src = files(
   'account_plan.c',
   'auth.c',
   'feed.c',
+  'first_change.c',
   'guard.c',
   'home.c',
   'json.c',

@@ -8,10 +8,12 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "v2/feed.h"
+#include "v2/first_change.h"
 #include "v2/parking.h"
 #include "v2/tree.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* A client that reads nothing loses its stream rather than the member its memory. */
 #define UNSENT_BYTES_MAX ((size_t)1 << 20)
@@ -55,7 +57,8 @@ static bool is_told(const struct v2_wait *self, const struct v2_event *event)
                 !has_hidden(bytes_skip(path, watched.len == 1 ? 0 : watched.len)));
     /* A directory has gone, and with it what is watched. */
     bool goes = event->action == V2_DELETE || event->action == V2_EXPIRE;
-    return goes && v2_path_is_above(path, watched);
+    bool was_file = event->has_before && !event->before.dir;
+    return goes && !was_file && v2_path_is_above(path, watched);
 }
 
 /* False if the wait has ended. */
@@ -122,14 +125,27 @@ static err past_read(const struct replica_view *view, struct past *ret_past)
     return OK;
 }
 
+/* If the search cannot tell at once, the feed reads all changes. */
+static int64_t skip_others(struct request *request, int64_t from)
+{
+    const struct v2_params *params = &((struct v2_wait *)request->data)->params;
+    struct revlog_slice slice;
+    unsigned budget = 1;
+    int64_t first;
+    front_slice_begin(request, &slice, &budget);
+    err e = v2_first_change(front_view(request->front)->mvcc, params->path, params->recursive, from,
+                            &request->arena, &first);
+    revlog_slice_withdraw();
+    CHECK(err_ok(revlog_slice_end(&slice, OK)));
+    return e.code ? from : first;
+}
+
 static err follow_store(struct request *request, const struct past *past)
 {
     struct v2_wait *self = request->data;
-    int64_t revision = self->next - past->tree_end;
-    const struct v2_feed_spec spec = {.path = self->params.path,
-                                      .base = past->tree_end,
-                                      .revision = revision > past->moved_at ? revision
-                                                                            : past->moved_at + 1};
+    int64_t from = MAX(self->next - past->tree_end, past->moved_at + 1);
+    const struct v2_feed_spec spec = {
+        .path = self->params.path, .base = past->tree_end, .revision = skip_others(request, from)};
     return v2_feed_join(request, &spec, told);
 }
 

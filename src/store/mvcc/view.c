@@ -112,36 +112,32 @@ static uint64_t view_start_above(const struct mvcc_head *head, uint64_t s)
     return low < head->rung_count ? head->rungs[low] : head->seq;
 }
 
-/* Goes back from a change above s, and counts *version down at each step. *ret_found false: the key
- * had no change up to s. */
-static err view_go_back(const struct mvcc_view *self, uint64_t above, uint64_t s, int64_t *version,
-                        struct revlog_row *ret_row, bool *ret_found, struct revlog_fault *fault)
+/* Goes back from a change above s to the key's oldest such change, and counts *version down at each
+ * step. */
+static err view_oldest_above(const struct mvcc_view *self, uint64_t seq, uint64_t s,
+                             int64_t *version, struct revlog_row *ret_row,
+                             struct revlog_fault *fault)
 {
     struct revlog_row row;
-    err e = revlog_row(self->log, above, &row, fault);
-    while (err_ok(e) && row.seq > s) {
-        uint64_t prev = row.prev;
-        if (prev >= row.seq)
+    for (;; seq = row.prev) {
+        err e = revlog_row(self->log, seq, &row, fault);
+        /* Above the floor nothing may be missing. */
+        if (err_is(e, ERR_NOT_FOUND) || (err_ok(e) && row.prev >= row.seq))
             return ERR_CORRUPT;
-        if (prev == 0) {
-            *ret_found = false;
-            return OK;
-        }
+        TRY(e);
         *version -= *version > 0;
-        e = revlog_row(self->log, prev, &row, fault);
-        /* A change that cleaning dropped was dead at the floor, and the floor is at or below s. */
-        if (err_is(e, ERR_NOT_FOUND) && prev <= s) {
-            *ret_found = false;
-            return OK;
-        }
+        if (row.prev <= s)
+            break;
     }
-    /* Above the floor nothing may be missing. */
-    if (err_is(e, ERR_NOT_FOUND))
-        return ERR_CORRUPT;
-    TRY(e);
     *ret_row = row;
-    *ret_found = true;
     return OK;
+}
+
+err mvcc_view_next_change(const struct mvcc_view *self, const struct mvcc_head *head, uint64_t s,
+                          struct revlog_row *ret_row, struct revlog_fault *fault)
+{
+    CHECK(head->seq > s);
+    return view_oldest_above(self, view_start_above(head, s), s, &(int64_t){0}, ret_row, fault);
 }
 
 err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head, uint64_t s,
@@ -164,13 +160,16 @@ err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head
         return OK;
     }
     struct revlog_row row;
-    bool found;
     uint64_t above = view_start_above(head, s);
     /* The head usually tells all but the value, which spares a list of keys the old record. On a
      * slow disk, writers would add such reads faster than the list makes them. */
     int64_t version = above == head->seq && self->lease_moved_seq <= s ? head->version : 0;
-    TRY(view_go_back(self, above, s, &version, &row, &found, fault));
-    *ret_found = found && !row.death;
+    TRY(view_oldest_above(self, above, s, &version, &row, fault));
+    err e = row.prev ? revlog_row(self->log, row.prev, &row, fault) : ERR_NOT_FOUND;
+    /* A change that cleaning dropped was dead at the floor, and the floor is at or below s. */
+    if (e.code && !err_is(e, ERR_NOT_FOUND))
+        return e;
+    *ret_found = err_ok(e) && !row.death;
     if (*ret_found)
         *ret_state = (struct mvcc_state){.seq = row.seq,
                                          .main = row.main,

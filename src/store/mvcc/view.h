@@ -69,6 +69,9 @@ MUST err mvcc_view_find(const struct mvcc_view *self, struct bytes key, uint64_t
 MUST err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head, uint64_t s,
                            struct mvcc_state *ret_state, bool *ret_found,
                            struct revlog_fault *fault);
+/* The key's first change after s. Its head is above s (CHECK). */
+MUST err mvcc_view_next_change(const struct mvcc_view *self, const struct mvcc_head *head,
+                               uint64_t s, struct revlog_row *ret_row, struct revlog_fault *fault);
 /* What a change put, as of its own seq; without has_meta. Fails: ERR_NOT_FOUND, ERR_CORRUPT. */
 MUST err mvcc_view_state_of(const struct mvcc_view *self, uint64_t seq,
                             struct mvcc_state *ret_state, struct revlog_fault *fault);

@@ -158,6 +158,7 @@ class History:
         self.random = random.Random(seed)
         self.indices = Indices()
         self.calls = 0
+        self.told = []  # the path and their index of each change that a wait can hear of
 
     def path(self):
         depth = self.random.choice((1, 1, 2, 2, 3))
@@ -218,13 +219,16 @@ class History:
         return "GET", r.choice((self.path(), self.path(), "", "/")), params, {}
 
     def wait(self):
-        """For something that has been; the wait ends at once on both."""
-        known = list(self.indices.ours.items())
-        if not known:
+        """At or above a path that has changed, from an index before that; the wait ends at once on both."""
+        r = self.random
+        if not self.told:
             return self.get()
-        theirs, ours = self.random.choice(known[-50:])
-        params = {"wait": "true", "waitIndex": theirs, "recursive": "true"}
-        return "GET", "/", params, {"waitIndex": ours}
+        path, index = r.choice(self.told[-50:])
+        theirs = r.choice(sorted(known for known in self.indices.ours if known <= index)[-50:])
+        parts = path.split("/")
+        above = "/".join(parts[:r.randrange(len(parts)) + 1]) or "/"
+        params = {"wait": "true", "waitIndex": theirs, "recursive": str(above != path or r.random() < 0.5).lower()}
+        return "GET", above, params, {"waitIndex": self.indices.ours[theirs]}
 
     def future(self):
         """Waits at the node, above it and below it hear of a change alike; a stream of several."""
@@ -303,7 +307,7 @@ class History:
             raise Unequal("the counter is %s" % counter["node"]["value"])
 
     def step(self):
-        kinds = (self.put,) * 9 + (self.delete,) * 4 + (self.get,) * 4 + (self.post, self.wait)
+        kinds = (self.put,) * 9 + (self.delete,) * 4 + (self.get,) * 4 + (self.post, self.wait, self.wait)
         method, path, params, differs = self.random.choice(kinds)()
         path = "/v2/keys" + path
         theirs = call(self.theirs.members[0], method, path, params)
@@ -311,6 +315,9 @@ class History:
         ours = call(member, method, path, dict(params, **differs))
         self.calls += 1
         compare_answers(self.indices, "%s %s %s" % (method, path, params), theirs, ours)
+        if method in ("PUT", "DELETE") and theirs[0] < 300 and not {"refresh", "noValueOnSuccess"} & set(params):
+            node = json.loads(theirs[1])["node"]
+            self.told.append((node["key"], node["modifiedIndex"]))
 
 
 def main():
