@@ -47,12 +47,11 @@
 #define CROWDED_PARTS       65536
 #define STALLED_BYTES_MIN   ((size_t)4 << 10)
 
-#define WATCHERS_BYTES_FULL    (4096 * MIB)
-#define COPIES_BYTES_FULL      (128 * MIB)
-#define STATUS_BYTES           (32 * MIB)
-#define CONN_BYTES_FULL        (64 * MIB)
-#define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
-#define REPORT_STEP_BYTES      ((size_t)32 << 10)
+#define WATCHERS_BYTES_FULL (4096 * MIB)
+#define COPIES_BYTES_FULL   (128 * MIB)
+#define STATUS_BYTES        (32 * MIB)
+#define CONN_BYTES_FULL     (64 * MIB)
+#define REPORT_STEP_BYTES   ((size_t)32 << 10)
 /* No bound shrinks below the headers and windows of a few calls. */
 #define BOUND_BYTES_MIN ((size_t)512 << 10)
 

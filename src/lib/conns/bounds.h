@@ -43,8 +43,8 @@ struct bounds {
     size_t spare_block_bytes;   /* freed memory of its connections, for reuse */
     size_t spare_request_bytes; /* freed requests, likewise */
     size_t token_cache_bytes;   /* JSON Web Tokens whose signature it has checked */
-    /* Unsorted lists that remember their items for sending, in up to 128 KiB each. Further ones
-     * walk the index again. All fronts divide these. */
+    /* Shares of REMEMBERING_WALK_BYTES, in which lists remember their items for sending. Further
+     * lists walk the index again. All fronts divide these. */
     unsigned remembering_walks;
 
     /* ── Of each connection ── */
@@ -143,6 +143,7 @@ bool bounds_are_congested(const struct bounds *self);
 /* How long one stage may run before the loop moves on. */
 #define FRONT_SLICE_NS 1000000
 /* An answer up to this size is built in one buffer. A larger one is sent from a data source. */
-#define ANSWER_SMALL_BYTES ((size_t)32 << 10)
+#define ANSWER_SMALL_BYTES     ((size_t)32 << 10)
+#define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
 /* The largest JSON answer that is built in one buffer. */
 #define GATEWAY_ANSWER_BYTES_MAX ((size_t)64 << 20)

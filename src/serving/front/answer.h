@@ -36,10 +36,10 @@ struct answer_walk {
     struct bytes last_key; /* of the item that has reached the limit, unless the walk is sorted */
     bool more;
     bool has_left_checks; /* to sending, of items in `seqs` */
-    bool remembers;       /* it counts among the front's remembering_walks */
+    unsigned shares;      /* of the front's remembering_walks */
     struct answer_walk *next;
     /* So that sending need not look at more than it sends: */
-    struct buf encoded;       /* all of a short walk of keys alone, */
+    struct buf encoded;       /* all of a walk of keys alone, */
     struct answer_item *kept; /* or the items, where they are few, */
     struct buf seqs;          /* or their seqs and lengths (answer_walk.c), */
     struct answer_notes {

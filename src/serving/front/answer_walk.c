@@ -6,8 +6,10 @@
  *    of their records. Those walks remember only seqs, and a client that does not read must
  *    hold no copies of long keys.
  *  - A list remembers up to 16,384 items between measuring and sending, in 8 bytes each. That
- *    saves the second walk of the key index. Longer lists walk twice, and so do all beyond 128
- *    at a time in the process, so that the memory is bounded. */
+ *    saves the second walk of the key index. It takes one of the front's shares for them, and
+ *    walks twice if none is free, so that the memory is bounded.
+ *  - A list of keys alone that has to read the log keeps its encoded items instead, in as many
+ *    shares as they need. It leaves half of the shares to the other lists. */
 #include "front/answer_internal.h"
 
 #include "base/budget.h"
@@ -95,10 +97,37 @@ static bool leaves_check_to_sending(const struct answer *self, const struct answ
                                     const struct mvcc_view *view)
 {
     uint64_t now_ms = io_loop_now_ms(self->request->front->config.loop);
-    return walk->remembers && walk->items < SEQS_MAX && !self->of_write &&
-           !self->request->exchange && !self->has_fetched && self->item.blob_bytes <= WHOLE_BYTES &&
+    return walk->shares && walk->items < SEQS_MAX && !self->of_write && !self->request->exchange &&
+           !self->has_fetched && self->item.blob_bytes <= WHOLE_BYTES &&
            !revlog_is_damaged(view->log, NULL) &&
            revlog_is_resident(view->log, self->item.seq, now_ms);
+}
+
+/* Whether the walk may add the item to those that it keeps encoded. */
+static bool keeps_encoded(struct answer *self, struct answer_walk *walk,
+                          const struct mvcc_view *view, size_t key_bytes)
+{
+    struct front *front = self->request->front;
+    if (walk->encoded.len != walk->bytes)
+        return false;
+    if (may_stay_small(self, walk))
+        return true;
+    bool reads_log = walk_is_picked(walk) || walk->seq < view->seq;
+    if (!reads_log || self->request->exchange || key_bytes > COPIED_KEY_BYTES_MAX)
+        return false;
+    for (; walk->bytes + self->item.len > walk->shares * REMEMBERING_WALK_BYTES; walk->shares++) {
+        if (front->remembering_walks >= front->config.bounds->remembering_walks / 2)
+            return false;
+        front->remembering_walks++;
+    }
+    return true;
+}
+
+static void return_shares(struct answer *self, struct answer_walk *walk)
+{
+    buf_done(&walk->encoded);
+    self->request->front->remembering_walks -= walk->shares;
+    walk->shares = 0;
 }
 
 static err key_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view)
@@ -109,10 +138,11 @@ static err key_measure(struct answer *self, struct answer_walk *walk, const stru
     size_t inner = wire_kv_size(&plain);
     self->item.len = wire_message_field_size(walk->field, inner);
     /* What sending will read from the log is checked while an error can still have a text. */
-    if (kv.key.len > COPIED_KEY_BYTES_MAX || !walk_is_of_index(walk))
+    bool is_read = walk->options.target != MVCC_TARGET_KEY;
+    if (!is_read && (kv.key.len > COPIED_KEY_BYTES_MAX || !walk_is_of_index(walk)))
         TRY(mvcc_view_read_key(view, self->item.seq, &kv, &self->range.fault));
-    if (walk->encoded.len != walk->bytes || !may_stay_small(self, walk)) {
-        buf_done(&walk->encoded);
+    if (!keeps_encoded(self, walk, view, kv.key.len)) {
+        return_shares(self, walk);
         return OK;
     }
     struct buf *out = &walk->encoded;
@@ -222,9 +252,7 @@ static void keep_gap(struct answer *self, struct answer_walk *walk)
 void answer_walk_forget(struct answer *self, struct answer_walk *walk)
 {
     buf_done(&walk->seqs);
-    buf_done(&walk->encoded);
-    self->request->front->remembering_walks -= walk->remembers;
-    walk->remembers = false;
+    return_shares(self, walk);
 }
 
 /* Whether a walk that could find its items again keeps the one with this number all the same. */
@@ -233,11 +261,11 @@ static bool walk_remembers(struct answer *self, struct answer_walk *walk, size_t
     struct front *front = self->request->front;
     if (count == KEPT_MAX && front->remembering_walks < front->config.bounds->remembering_walks) {
         front->remembering_walks++;
-        walk->remembers = true;
+        walk->shares = 1;
     } else if (count == SEQS_MAX) {
         answer_walk_forget(self, walk);
     }
-    return walk->remembers;
+    return walk->shares > 0;
 }
 
 /* Before walk->items counts it; the array grows by doubling. */

@@ -344,12 +344,15 @@ static err hash_check_value(struct mvcc_hash *self, const struct mvcc_view *view
 static err hash_rows(struct mvcc_hash *self, const struct mvcc_view *view, unsigned *budget)
 {
     struct revlog_rows rows;
-    if (self->next <= self->end)
-        revlog_rows_begin(&rows, view->log, self->next, self->end);
+    /* Hash takes all changes behind the compaction, whatever supersedes them. */
+    bool is_short = self->mode == HASH_OF_ALL && self->phase == HASH_SCAN;
+    uint64_t end = is_short ? self->compact_seq : self->end;
+    if (self->next <= end)
+        revlog_rows_begin(&rows, view->log, self->next, end);
     while (*budget > 0) {
         struct revlog_row row;
         bool found = false;
-        if (self->next <= self->end)
+        if (self->next <= end)
             TRY(revlog_rows_next(&rows, &row, &found, &self->fault));
         budget_spend(budget, 1);
         if (!found) {

@@ -89,9 +89,9 @@ err mvcc_range_item_key(struct mvcc_range *self, const struct mvcc_view *view,
                         struct mvcc_kv *ret_kv)
 {
     const struct mvcc_state *item = &self->item;
-    CHECK(item->has_meta);
     if (range_is_sorted(self))
         return mvcc_view_read_key(view, item->seq, ret_kv, &self->fault);
+    CHECK(item->has_meta);
     *ret_kv = (struct mvcc_kv){.key = mvcc_range_key(self),
                                .create = item->create,
                                .mod = item->main,
@@ -182,7 +182,7 @@ static err range_passes(struct mvcc_range *self, const struct mvcc_view *view,
 {
     const struct mvcc_range_options *options = &self->options;
     bool by_create = options->min_create_revision || options->max_create_revision;
-    if (options->keys_only || by_create)
+    if ((options->keys_only && !range_is_sorted(self)) || by_create)
         TRY(mvcc_view_fill(view, state, &self->fault));
     *ret_passes = true;
     if (!mvcc_range_has_filters(options))
@@ -265,6 +265,25 @@ static err range_read_revision(struct mvcc_range *self, const struct mvcc_view *
     return OK;
 }
 
+/* For a key that has changed since the walk's seq: a shortcut, which may miss. *revision is that of
+ * range_read_revision, or -1 before the first call. */
+static err range_surely_existed(struct mvcc_range *self, const struct mvcc_view *view,
+                                const struct mvcc_head *head, int64_t *revision, bool *ret_existed)
+{
+    if (mvcc_head_is_live(head)) {
+        if (*revision < 0)
+            TRY(range_read_revision(self, view, revision));
+        *ret_existed = head->create < *revision;
+        return OK;
+    }
+    struct revlog_row death = {0};
+    err e = revlog_row(view->log, head->seq, &death, &self->fault);
+    if (e.code && !err_is(e, ERR_NOT_FOUND))
+        return e;
+    *ret_existed = death.prev && death.prev <= self->seq; /* only a live key can be deleted */
+    return OK;
+}
+
 static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, unsigned *budget,
                       bool *ret_item)
 {
@@ -286,9 +305,10 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
         struct mvcc_state state;
         bool found;
         mvcc_cursor_head(&self->at, &head);
-        if (counted_below < 0 && head.seq > self->seq && range_only_counts(self))
-            TRY(range_read_revision(self, view, &counted_below));
-        if (mvcc_head_is_live(&head) && head.create < counted_below) {
+        bool is_counted = false;
+        if (head.seq > self->seq && range_only_counts(self))
+            TRY(range_surely_existed(self, view, &head, &counted_below, &is_counted));
+        if (is_counted) {
             budget_spend(budget, 1);
             self->count++;
             range_step(self);

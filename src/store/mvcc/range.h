@@ -60,7 +60,7 @@ struct mvcc_range_options {
     enum mvcc_target target;
     int64_t min_mod_revision, max_mod_revision, min_create_revision,
         max_create_revision; /* 0: none */
-    bool keys_only;          /* items carry has_meta, the value is never read */
+    bool keys_only;          /* for mvcc_range_item_key; the value is never read */
     bool count_only;
     bool skip_count; /* self->count is not wanted (compares, streams) */
     /* A hint from an earlier page: at this seq there are known_count keys from known_from (at or
@@ -80,8 +80,8 @@ struct range_sort;
 struct mvcc_range {
     struct mvcc_range_options options;
     uint64_t seq;
-    struct mvcc_state item; /* after MVCC_RANGE_ITEM; has_meta where keys_only, filters or a sort
-                             * needed it, or it cost nothing */
+    struct mvcc_state item; /* after MVCC_RANGE_ITEM; has_meta only in key order, if keys_only or a
+                             * filter needed it, or it cost nothing */
     uint64_t count;         /* at the end */
     bool more;              /* at the end: keys remained beyond the limit */
     /* Set when the walk jumps over a long run of dead keys, at no cost to the budget. A walk at the

@@ -394,8 +394,6 @@ err range_sort_give(struct mvcc_range *self, const struct mvcc_view *view, unsig
     --*budget;
     const struct sort_ref *ref = &sort->refs[sort->carry.first];
     TRY(mvcc_view_state_of(view, ref->seq, &self->item, &self->fault));
-    if (self->options.keys_only)
-        TRY(mvcc_view_fill(view, &self->item, &self->fault));
     sort->carry.first = ref->next;
     sort->carry.count--;
     *ret_item = true;

@@ -244,6 +244,17 @@ def keys_alone(binary):
                 check(end=key(end), revision=revision)
         check(end=b"l", sort_order=rpc.RangeRequest.DESCEND)
         check(end=b"l", max_mod_revision=revisions[1])
+        # Without long keys, lists that read the log keep their items as far as the memory for that goes.
+        for n in range(3, 9000, 401):
+            client.kv.DeleteRange(rpc.DeleteRangeRequest(key=key(n)), timeout=60)
+        revision = client.put(key(5), b"").header.revision
+        client.kv.DeleteRange(rpc.DeleteRangeRequest(key=key(8000), range_end=b"l"), timeout=60)
+        for options in ({}, {"sort_target": rpc.RangeRequest.MOD}, {"min_mod_revision": 1}):
+            check(end=b"l", revision=revision, **options)
+            read = rpc.RangeRequest(key=key(5), range_end=b"l", revision=revision, keys_only=True, **options)
+            whole = client.kv.Range(read, timeout=60).kvs
+            answers = client.kv.Txn(rpc.TxnRequest(success=[rpc.RequestOp(request_range=read)] * 3), timeout=60)
+            assert [each.response_range.kvs == whole for each in answers.responses] == [True] * 3, options
 
 
 def list_lengths(binary):

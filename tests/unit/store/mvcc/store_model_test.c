@@ -358,8 +358,13 @@ static void assert_item(struct history *self, struct mvcc_range *range,
     mvcc_kv_encode(&kv, blob);
     assert_true(bytes_equal(record.blob, bytes_of(blob, mvcc_kv_bytes(&kv))));
     assert_int_equal(range->item.blob_bytes, record.blob.len);
-    if (range->options.keys_only)
-        assert_true(range->item.has_meta);
+    if (range->options.keys_only) {
+        struct mvcc_kv shown;
+        MUST_OK(mvcc_range_item_key(range, view, &shown));
+        assert_true(bytes_equal(shown.key, kv.key) && !shown.value.len);
+        assert_true(shown.create == kv.create && shown.mod == kv.mod);
+        assert_true(shown.version == kv.version && shown.lease == kv.lease);
+    }
     if (range->item.has_meta) {
         assert_int_equal(range->item.create, change->create);
         assert_int_equal(range->item.version, change->version);
@@ -557,11 +562,11 @@ static void test_histories_equal_the_model(void **state)
         return;
     }
     unsigned gone_on_count = 0;
-    for (uint64_t i = 1; i <= 8; i++) {
+    for (uint64_t i = 1; i <= 8 || gone_on_count <= 2; i++) {
+        assert_true(i <= 32);
         print_message("seed %llu\n", (unsigned long long)i);
         gone_on_count += run_history(i, 1500);
     }
-    assert_true(gone_on_count > 2);
 }
 
 static void test_cold_pages_change_no_result(void **state)
