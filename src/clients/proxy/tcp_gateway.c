@@ -6,11 +6,13 @@
 #include "base/seed.h"
 #include "io/dial.h"
 #include "io/socket.h"
+#include "io/splice.h"
 #include "proxy/tcp_choice.h"
 
 #include <stdlib.h>
 
 #define READ_BYTES       (64 << 10)
+#define MOVES_PER_READ   4
 #define SOCKETS_PER_PASS 32
 #define LOOKUP_THREADS   4
 #define GREETING_MS      1500 /* less than the 2 s after which clients give up by themselves */
@@ -32,6 +34,7 @@ struct tcp_gateway {
     struct list ready;
     struct io_stage stage;
     struct io_timer retry_timer;
+    struct io_splicer splicer;
     uint8_t input[READ_BYTES];
 };
 
@@ -115,8 +118,17 @@ static bool is_greeting(struct bytes first)
     return first.len >= RECORD_HEAD_BYTES + record && record >= MESSAGE_HEAD_BYTES + message;
 }
 
-static void copy(struct side *from, struct side *to, uint8_t input[READ_BYTES])
+/* Behind a full read, more is likely to wait. For a few bytes, splicing would cost more. */
+static void splice_more(struct tcp_gateway *self, struct side *from, struct side *to)
 {
+    for (unsigned i = 0; i < MOVES_PER_READ && may_read(from, to); i++)
+        if (!io_splicer_move(&self->splicer, from->socket.fd, to->socket.fd, &to->unsent))
+            return;
+}
+
+static void copy(struct tcp_gateway *self, struct side *from, struct side *to)
+{
+    uint8_t *input = self->input;
     if (to->unsent.len && (to->socket.ready & IO_READY_WRITE)) {
         buf_consume(&to->unsent, side_write(to, buf_bytes(&to->unsent)));
         if (to->unsent.len == 0)
@@ -133,6 +145,8 @@ static void copy(struct side *from, struct side *to, uint8_t input[READ_BYTES])
         size_t sent = side_write(to, bytes_of(input, len));
         if (sent < len)
             CHECK(err_ok(buf_append(&to->unsent, bytes_of(input + sent, len - sent))));
+        if (len == READ_BYTES)
+            splice_more(self, from, to);
     } else if (!err_is(e, ERR_AGAIN)) {
         from->read_all = true;
         io_socket_shutdown(&to->socket);
@@ -149,8 +163,8 @@ static void side_want(struct side *self, const struct side *other)
 static void pipe_run(struct pipe *self)
 {
     struct side *client = &self->client, *member = &self->member;
-    copy(client, member, self->gateway->input);
-    copy(member, client, self->gateway->input);
+    copy(self->gateway, client, member);
+    copy(self->gateway, member, client);
     if (member->read_all || client->gone || client->socket.broken) {
         io_socket_part(&client->socket);
         pipe_free(self);
@@ -325,11 +339,18 @@ err tcp_gateway_new(struct io_loop *loop, const struct tcp_gateway_config *confi
                     struct tcp_gateway **ret_gateway)
 {
     struct io_workers *workers;
+    struct io_splicer splicer;
     CHECK(config->endpoint_count > 0 && config->retry_delay_ms > 0);
-    TRY(io_workers_new(LOOKUP_THREADS, &workers));
+    TRY(io_splicer_init(&splicer));
+    err e = io_workers_new(LOOKUP_THREADS, &workers);
+    if (e.code) {
+        io_splicer_done(&splicer);
+        return e;
+    }
     struct tcp_gateway *self = calloc(1, sizeof(*self));
     CHECK(self);
     self->config = *config;
+    self->splicer = splicer;
     io_dialer_init(&self->dialer, loop, workers);
     self->dialer.own_threads = LOOKUP_THREADS;
     self->states = calloc(config->endpoint_count, sizeof(*self->states));
@@ -357,6 +378,7 @@ void tcp_gateway_free(struct tcp_gateway *self)
     io_loop_stage_remove(self->dialer.loop, &self->stage);
     io_dialer_done(&self->dialer);
     io_loop_run_tasks(self->dialer.loop); /* lookups that have come back */
+    io_splicer_done(&self->splicer);
     free(self->states);
     free(self->candidates);
     free(self);
