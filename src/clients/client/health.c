@@ -1,6 +1,8 @@
 #include "client/health.h"
 
 #include "client/endpoint_conn.h"
+#include "wire/numbers.h"
+#include "wire/splice.h"
 
 #include <sys/param.h>
 
@@ -57,8 +59,10 @@ bool health_declined(enum grpc_status status, struct bytes text)
 static void on_answer(void *ctx, struct rpc_client_call *call, struct bytes message)
 {
     struct endpoint_conn *conn = ctx;
-    /* HealthCheckResponse{status: NOT_SERVING} */
-    conn->health.not_serving = bytes_equal(message, BYTES_LIT("\x08\x02"));
+    enum { NOT_SERVING = 2 };
+    static const uint8_t not_serving[] = {HEALTH_ANSWER_FIELD_STATUS << 3 | WIRE_VARINT,
+                                          NOT_SERVING};
+    conn->health.not_serving = bytes_equal(message, bytes_of(not_serving, sizeof(not_serving)));
 }
 
 /* Other errors than Unavailable come from a server that runs, but has no health service for us. */

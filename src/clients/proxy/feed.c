@@ -7,6 +7,7 @@
 #include "proxy/namespace.h"
 #include "proxy/proxy_bounds.h"
 #include "proxy/proxy_metrics.h"
+#include "wire/numbers.h"
 
 #include <stdlib.h>
 
@@ -15,8 +16,6 @@
 #define NO_ROOM_MS   500
 /* How far readers of one feed may drift apart. A single reader needs no such room. */
 #define BACKLOG_BATCHES_MAX 1024
-
-enum { REQUEST_CREATE = 1, REQUEST_PROGRESS = 3, CREATE_START_REVISION = 3 };
 
 void feeds_init(struct feeds *self)
 {
@@ -224,12 +223,13 @@ void feed_open(struct feed *self, uint64_t delay_ms)
     static const struct relay_handler handler = {.message = on_message, .done = on_done};
     const struct caller_entry *watch = &self->topic->watch;
     uint64_t start = (uint64_t)self->backlog.next;
-    size_t create_bytes = watch->key.len + wire_varint_field_size(CREATE_START_REVISION, start);
-    size_t bytes = wire_message_field_size(REQUEST_CREATE, create_bytes);
+    size_t create_bytes =
+        watch->key.len + wire_varint_field_size(WATCH_CREATE_FIELD_START_REVISION, start);
+    size_t bytes = wire_message_field_size(WATCH_REQUEST_FIELD_CREATE, create_bytes);
     CHECK(!self->call && err_ok(buf_reserve(&self->request, bytes)));
-    uint8_t *at = wire_put_prefix(self->request.data, REQUEST_CREATE, create_bytes);
+    uint8_t *at = wire_put_prefix(self->request.data, WATCH_REQUEST_FIELD_CREATE, create_bytes);
     at = mempcpy(at, watch->key.data, watch->key.len);
-    (void)wire_put_varint_field(at, CREATE_START_REVISION, start);
+    (void)wire_put_varint_field(at, WATCH_CREATE_FIELD_START_REVISION, start);
 
     struct relay_request request = caller_request(watch->caller, bytes_str(client_watch_watch.path),
                                                   bytes_of(self->request.data, bytes));
@@ -251,7 +251,7 @@ static bool needs_progress(const struct feed *self)
 
 void feed_ask_progress(struct feed *self)
 {
-    static const uint8_t request[] = {REQUEST_PROGRESS << 3 | WIRE_BYTES, 0};
+    static const uint8_t request[] = {WATCH_REQUEST_FIELD_PROGRESS << 3 | WIRE_BYTES, 0};
     if (!self->open || self->holder)
         return;
     if (self->wants_progress)

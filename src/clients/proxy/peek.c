@@ -1,30 +1,27 @@
 #include "proxy/peek.h"
 
 #include "base/check.h"
-
-enum { HEADER_CLUSTER_ID = 1, HEADER_MEMBER_ID, HEADER_REVISION, HEADER_RAFT_TERM };
-enum { RESPONSE_HEADER = 1, EVENT_KV = 2, EVENT_PREV_KV = 3 };
-enum { KV_CREATE_REVISION = 2, KV_MOD_REVISION = 3 };
+#include "wire/numbers.h"
 
 struct wire_header peek_header(struct bytes response)
 {
-    struct bytes header = wire_field_find(response, RESPONSE_HEADER, WIRE_BYTES).bytes;
+    struct bytes header = wire_field_find(response, ANSWER_FIELD_HEADER, WIRE_BYTES).bytes;
     struct wire_field_iter iter = wire_field_iter_of(header);
     struct wire_field field;
-    uint64_t values[HEADER_RAFT_TERM + 1] = {0};
+    uint64_t values[HEADER_FIELD_RAFT_TERM + 1] = {0};
     while (wire_field_iter_next(&iter, &field))
-        if (field.type == WIRE_VARINT && field.number <= HEADER_RAFT_TERM)
+        if (field.type == WIRE_VARINT && field.number <= HEADER_FIELD_RAFT_TERM)
             values[field.number] = field.value;
-    return (struct wire_header){.cluster_id = values[HEADER_CLUSTER_ID],
-                                .member_id = values[HEADER_MEMBER_ID],
-                                .revision = (int64_t)values[HEADER_REVISION],
-                                .raft_term = values[HEADER_RAFT_TERM]};
+    return (struct wire_header){.cluster_id = values[HEADER_FIELD_CLUSTER_ID],
+                                .member_id = values[HEADER_FIELD_MEMBER_ID],
+                                .revision = (int64_t)values[HEADER_FIELD_REVISION],
+                                .raft_term = values[HEADER_FIELD_RAFT_TERM]};
 }
 
 static int64_t revision_of(struct bytes event)
 {
-    struct bytes kv = wire_field_find(event, EVENT_KV, WIRE_BYTES).bytes;
-    return (int64_t)wire_field_find(kv, KV_MOD_REVISION, WIRE_VARINT).value;
+    struct bytes kv = wire_field_find(event, EVENT_FIELD_KV, WIRE_BYTES).bytes;
+    return (int64_t)wire_field_find(kv, KV_FIELD_MOD_REVISION, WIRE_VARINT).value;
 }
 
 static bool is_revision(int64_t revision)
@@ -112,10 +109,10 @@ bool peek_lacks_previous(struct bytes events, int64_t revision)
     struct wire_field_iter iter = wire_field_iter_of(events);
     struct wire_field event;
     while (wire_field_iter_next(&iter, &event) && revision_of(event.bytes) == revision) {
-        struct bytes kv = wire_field_find(event.bytes, EVENT_KV, WIRE_BYTES).bytes;
-        int64_t created = (int64_t)wire_field_find(kv, KV_CREATE_REVISION, WIRE_VARINT).value;
+        struct bytes kv = wire_field_find(event.bytes, EVENT_FIELD_KV, WIRE_BYTES).bytes;
+        int64_t created = (int64_t)wire_field_find(kv, KV_FIELD_CREATE_REVISION, WIRE_VARINT).value;
         if (created != revision &&
-            wire_field_find(event.bytes, EVENT_PREV_KV, WIRE_BYTES).bytes.len == 0)
+            wire_field_find(event.bytes, EVENT_FIELD_PREV_KV, WIRE_BYTES).bytes.len == 0)
             return true;
     }
     return false;

@@ -5,6 +5,7 @@
 #include "io/lookup.h"
 #include "io/socket.h"
 #include "rpc/client.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <signal.h>
@@ -360,11 +361,10 @@ static void conn_ready(struct conn *self)
 
 static void login_message(void *ctx, struct rpc_client_call *call, struct bytes message)
 {
-    enum { FIELD_TOKEN = 2 }; /* of AuthenticateResponse */
     struct conn *self = ctx;
     struct wire_field_iter iter = wire_field_iter_of(message);
     for (struct wire_field field; !self->token && wire_field_iter_next(&iter, &field);)
-        if (field.number == FIELD_TOKEN && field.type == WIRE_BYTES)
+        if (field.number == LOGIN_ANSWER_FIELD_TOKEN && field.type == WIRE_BYTES)
             self->token = strndup((const char *)field.bytes.data, field.bytes.len);
 }
 

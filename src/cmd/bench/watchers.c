@@ -2,14 +2,12 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <stdlib.h>
 
 /* Numbers of fields: proto/etcdserverpb.proto and mvccpb.proto. */
-enum { REQUEST_CREATE = 1, CREATE_KEY = 1, CREATE_RANGE_END = 2 };
-enum { RESPONSE_CREATED = 3, RESPONSE_EVENTS = 11 };
-enum { EVENT_KV = 2, KV_VALUE = 5 };
 
 struct watch_stream {
     struct watchers *watchers;
@@ -50,10 +48,10 @@ static bool field_find(struct bytes message, uint32_t number, struct bytes *ret_
 static void take_event(struct watchers *self, struct bytes event, uint64_t now_ns)
 {
     struct bytes kv, value;
-    if (!self->counting || !field_find(event, EVENT_KV, &kv))
+    if (!self->counting || !field_find(event, EVENT_FIELD_KV, &kv))
         return;
     self->events++;
-    if (field_find(kv, KV_VALUE, &value) && value.len >= WORK_STAMP_BYTES) {
+    if (field_find(kv, KV_FIELD_VALUE, &value) && value.len >= WORK_STAMP_BYTES) {
         uint64_t sent_ns = bytes_get_le64(value.data);
         histogram_add(&self->latency_ns, now_ns > sent_ns ? now_ns - sent_ns : 0);
     }
@@ -68,9 +66,9 @@ static void stream_message(void *ctx, struct rpc_client_call *call, struct bytes
     uint64_t now_ns = clock_mono_ns();
     self->bytes += message.len;
     while (wire_field_iter_next(&iter, &field)) {
-        if (field.number == RESPONSE_EVENTS && field.type == WIRE_BYTES)
+        if (field.number == WATCH_FIELD_EVENTS && field.type == WIRE_BYTES)
             take_event(self, field.bytes, now_ns);
-        else if (field.number == RESPONSE_CREATED && ++self->created == self->config.count)
+        else if (field.number == WATCH_FIELD_CREATED && ++self->created == self->config.count)
             self->ready(self->ctx);
     }
     self->failed = self->failed || wire_field_iter_end(&iter).code;
@@ -98,11 +96,11 @@ static void create(struct watchers *self, struct rpc_client_call *call, uint32_t
         name.len = 1;
         end = bytes_of(&after, 1);
     }
-    size_t len = wire_bytes_field_size(CREATE_KEY, name.len) +
-                 wire_bytes_field_size(CREATE_RANGE_END, end.len);
-    uint8_t *at = wire_put_prefix(message, REQUEST_CREATE, len);
-    at = wire_put_bytes_field(at, CREATE_KEY, name);
-    at = wire_put_bytes_field(at, CREATE_RANGE_END, end);
+    size_t len = wire_bytes_field_size(WATCH_CREATE_FIELD_KEY, name.len) +
+                 wire_bytes_field_size(WATCH_CREATE_FIELD_RANGE_END, end.len);
+    uint8_t *at = wire_put_prefix(message, WATCH_REQUEST_FIELD_CREATE, len);
+    at = wire_put_bytes_field(at, WATCH_CREATE_FIELD_KEY, name);
+    at = wire_put_bytes_field(at, WATCH_CREATE_FIELD_RANGE_END, end);
     struct bytes part = bytes_of(message, (size_t)(at - message));
     rpc_client_call_send(call, &part, 1, false);
 }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <stdlib.h>
@@ -10,13 +11,7 @@
 #define FILL_VALUE_BYTES_MAX (1 << 20)
 
 /* Numbers of fields and enums: proto/etcdserverpb.proto. */
-enum { PUT_KEY = 1, PUT_VALUE = 2 };
-enum { RANGE_KEY = 1, RANGE_END = 2, RANGE_LIMIT = 3, RANGE_SERIALIZABLE = 7 };
-enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, TXN_FAILURE = 3 };
-enum { COMPARE_RESULT = 1, COMPARE_KEY = 3, COMPARE_VERSION = 4, COMPARE_LESS = 2 };
-enum { OP_RANGE = 1, OP_PUT = 2 };
-enum { GRANT_TTL = 1 };
-enum { LOGIN_NAME = 1, LOGIN_PASSWORD = 2 };
+enum { COMPARE_LESS = 2 };
 
 /* No key has so many versions. */
 #define VERSION_BOUND (UINT64_C(1) << 40)
@@ -119,31 +114,33 @@ static struct bytes value_pick(struct work *self)
 
 static size_t put_bytes(struct bytes key, struct bytes value)
 {
-    return wire_bytes_field_size(PUT_KEY, key.len) + wire_bytes_field_size(PUT_VALUE, value.len);
+    return wire_bytes_field_size(PUT_FIELD_KEY, key.len) +
+           wire_bytes_field_size(PUT_FIELD_VALUE, value.len);
 }
 
 /* Up to the value's first byte. */
 static uint8_t *put_head(uint8_t *at, struct bytes key, struct bytes value)
 {
-    at = wire_put_bytes_field(at, PUT_KEY, key);
-    return value.len ? wire_put_prefix(at, PUT_VALUE, value.len) : at;
+    at = wire_put_bytes_field(at, PUT_FIELD_KEY, key);
+    return value.len ? wire_put_prefix(at, PUT_FIELD_VALUE, value.len) : at;
 }
 
 static size_t range_bytes(const struct work *self, struct bytes key, struct bytes end,
                           uint64_t limit)
 {
-    return wire_bytes_field_size(RANGE_KEY, key.len) + wire_bytes_field_size(RANGE_END, end.len) +
-           wire_varint_field_size(RANGE_LIMIT, limit) +
-           wire_varint_field_size(RANGE_SERIALIZABLE, self->config.serializable);
+    return wire_bytes_field_size(RANGE_FIELD_KEY, key.len) +
+           wire_bytes_field_size(RANGE_FIELD_RANGE_END, end.len) +
+           wire_varint_field_size(RANGE_FIELD_LIMIT, limit) +
+           wire_varint_field_size(RANGE_FIELD_SERIALIZABLE, self->config.serializable);
 }
 
 static uint8_t *range_put(const struct work *self, uint8_t *at, struct bytes key, struct bytes end,
                           uint64_t limit)
 {
-    at = wire_put_bytes_field(at, RANGE_KEY, key);
-    at = wire_put_bytes_field(at, RANGE_END, end);
-    at = wire_put_varint_field(at, RANGE_LIMIT, limit);
-    return wire_put_varint_field(at, RANGE_SERIALIZABLE, self->config.serializable);
+    at = wire_put_bytes_field(at, RANGE_FIELD_KEY, key);
+    at = wire_put_bytes_field(at, RANGE_FIELD_RANGE_END, end);
+    at = wire_put_varint_field(at, RANGE_FIELD_LIMIT, limit);
+    return wire_put_varint_field(at, RANGE_FIELD_SERIALIZABLE, self->config.serializable);
 }
 
 static void request_put(struct work *self, struct work_request *request)
@@ -183,20 +180,21 @@ static void request_txn(struct work *self, struct work_request *request)
 {
     struct bytes key = key_pick(self, self->config.key_space);
     struct bytes value = value_pick(self);
-    size_t compare_bytes = wire_varint_field_size(COMPARE_RESULT, COMPARE_LESS) +
-                           wire_bytes_field_size(COMPARE_KEY, key.len) +
-                           wire_varint_field_size(COMPARE_VERSION, VERSION_BOUND);
+    size_t compare_bytes = wire_varint_field_size(COMPARE_FIELD_RESULT, COMPARE_LESS) +
+                           wire_bytes_field_size(COMPARE_FIELD_KEY, key.len) +
+                           wire_varint_field_size(COMPARE_FIELD_VERSION, VERSION_BOUND);
     size_t get_bytes = range_bytes(self, key, BYTES_NONE, 0);
     size_t set_bytes = put_bytes(key, value);
-    uint8_t *at = wire_put_prefix(self->head, TXN_COMPARE, compare_bytes);
-    at = wire_put_varint_field(at, COMPARE_RESULT, COMPARE_LESS);
-    at = wire_put_bytes_field(at, COMPARE_KEY, key);
-    at = wire_put_varint_field(at, COMPARE_VERSION, VERSION_BOUND);
-    at = wire_put_prefix(at, TXN_SUCCESS, wire_message_field_size(OP_PUT, set_bytes));
-    at = wire_put_prefix(at, OP_PUT, set_bytes);
+    uint8_t *at = wire_put_prefix(self->head, TXN_FIELD_COMPARE, compare_bytes);
+    at = wire_put_varint_field(at, COMPARE_FIELD_RESULT, COMPARE_LESS);
+    at = wire_put_bytes_field(at, COMPARE_FIELD_KEY, key);
+    at = wire_put_varint_field(at, COMPARE_FIELD_VERSION, VERSION_BOUND);
+    at = wire_put_prefix(at, TXN_FIELD_SUCCESS, wire_message_field_size(OP_FIELD_PUT, set_bytes));
+    at = wire_put_prefix(at, OP_FIELD_PUT, set_bytes);
     uint8_t *tail = put_head(at, key, value);
-    at = wire_put_prefix(tail, TXN_FAILURE, wire_message_field_size(OP_RANGE, get_bytes));
-    at = wire_put_prefix(at, OP_RANGE, get_bytes);
+    at = wire_put_prefix(tail, TXN_FIELD_FAILURE,
+                         wire_message_field_size(OP_FIELD_RANGE, get_bytes));
+    at = wire_put_prefix(at, OP_FIELD_RANGE, get_bytes);
     at = range_put(self, at, key, BYTES_NONE, 0);
     *request = (struct work_request){
         .path = BYTES_LIT("/etcdserverpb.KV/Txn"),
@@ -213,9 +211,9 @@ static void request_fill(struct work *self, struct work_request *request)
         struct bytes key = work_key(self, self->key, self->next_key++ % self->config.key_space);
         struct bytes value = value_pick(self);
         size_t bytes = put_bytes(key, value);
-        uint8_t *at =
-            wire_put_prefix(self->head, TXN_SUCCESS, wire_message_field_size(OP_PUT, bytes));
-        at = put_head(wire_put_prefix(at, OP_PUT, bytes), key, value);
+        uint8_t *at = wire_put_prefix(self->head, TXN_FIELD_SUCCESS,
+                                      wire_message_field_size(OP_FIELD_PUT, bytes));
+        at = put_head(wire_put_prefix(at, OP_FIELD_PUT, bytes), key, value);
         CHECK(err_ok(buf_append(&self->fill, bytes_of(self->head, (size_t)(at - self->head)))));
         CHECK(err_ok(buf_append(&self->fill, value)));
     }
@@ -228,7 +226,7 @@ static void request_fill(struct work *self, struct work_request *request)
 
 static void request_grant(struct work *self, struct work_request *request)
 {
-    uint8_t *end = wire_put_varint_field(self->head, GRANT_TTL, self->config.lease_ttl_s);
+    uint8_t *end = wire_put_varint_field(self->head, GRANT_FIELD_TTL, self->config.lease_ttl_s);
     *request = (struct work_request){
         .path = BYTES_LIT("/etcdserverpb.Lease/LeaseGrant"),
         .parts = {bytes_of(self->head, (size_t)(end - self->head))},
@@ -241,8 +239,8 @@ void work_next_login(struct work *self, struct work_request *ret_request)
     const char *user = self->next_user ? self->next_user : self->config.users;
     struct bytes name = bytes_of(user, strcspn(user, ":"));
     struct bytes password = bytes_skip(bytes_of(user, strcspn(user, ",")), name.len + 1);
-    uint8_t *end = wire_put_bytes_field(self->head, LOGIN_NAME, name);
-    end = wire_put_bytes_field(end, LOGIN_PASSWORD, password);
+    uint8_t *end = wire_put_bytes_field(self->head, LOGIN_FIELD_NAME, name);
+    end = wire_put_bytes_field(end, LOGIN_FIELD_PASSWORD, password);
     self->next_user = user_after(user);
     *ret_request = (struct work_request){
         .path = BYTES_LIT("/etcdserverpb.Auth/Authenticate"),

@@ -23,6 +23,7 @@
 #include "leasepb.pb-c.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <stdlib.h>
@@ -134,13 +135,17 @@ static void send_question(struct line *self)
     struct peers *peers = self->leases->peers;
     const struct replica_lease_forward *what = &self->question->what;
     struct http_header headers[REQUEST_HEADERS_MAX];
+    _Static_assert(KEEP_ALIVE_FIELD_ID == TIME_TO_LIVE_FIELD_ID, "one encoding serves both");
     uint8_t ask[1 + VARINT_BYTES_MAX];
     uint8_t wrapped[sizeof(ask) + 2];
     bool alive = what->kind == LEASE_KEEP_ALIVE;
-    struct bytes body =
-        bytes_of(ask, (size_t)(wire_put_varint_field(ask, 1, (uint64_t)what->lease_id) - ask));
+    struct bytes body = bytes_of(
+        ask,
+        (size_t)(wire_put_varint_field(ask, KEEP_ALIVE_FIELD_ID, (uint64_t)what->lease_id) - ask));
     if (!alive) /* LeaseInternalRequest around LeaseTimeToLiveRequest */
-        body = bytes_of(wrapped, (size_t)(wire_put_message_field(wrapped, 1, body) - wrapped));
+        body = bytes_of(
+            wrapped, (size_t)(wire_put_message_field(wrapped, PEER_LEASE_FIELD_TIME_TO_LIVE, body) -
+                              wrapped));
     err e = peer_conn_fetch(
         self->conn, &(struct http_fetch_start){
                         .method = BYTES_LIT("POST"),
@@ -467,8 +472,8 @@ static void serve_alive(struct peers *peers, const struct lease_served *self,
                         const struct replica_lease_answer *answer)
 {
     uint8_t body[2 * (1 + VARINT_BYTES_MAX)];
-    uint8_t *at = wire_put_varint_field(body, 2, (uint64_t)self->lease_id);
-    at = wire_put_varint_field(at, 3, (uint64_t)answer->ttl_s);
+    uint8_t *at = wire_put_varint_field(body, KEEP_ALIVE_ANSWER_FIELD_ID, (uint64_t)self->lease_id);
+    at = wire_put_varint_field(at, KEEP_ALIVE_ANSWER_FIELD_TTL, (uint64_t)answer->ttl_s);
     peer_serve_body(peers, self->served.exchange, 200, PROTOBUF,
                     bytes_of(body, (size_t)(at - body)));
 }

@@ -1,5 +1,6 @@
 #include "raft/codec.h"
 
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #define TAG(number, wire) ((uint32_t)(number) << 3 | (uint32_t)(wire))
@@ -23,7 +24,7 @@ static err number_of(const struct wire_field *field, uint64_t *ret_number)
     return OK;
 }
 
-/* ---- entry: Type 1, Term 2, Index 3, Data 4 ---------------------------------------------- */
+/* ---- entry ------------------------------------------------------------------------------- */
 
 /* A membership change always has its data field, even if empty. A hard state looks like an entry's
  * first three fields, so otherwise a flipped bit in a record's type could make it pass for one. */
@@ -36,14 +37,14 @@ size_t raft_codec_entry_head(const struct raft_entry *entry,
                              uint8_t ret_head[RAFT_CODEC_ENTRY_HEAD_BYTES_MAX])
 {
     uint8_t *p = ret_head;
-    *p++ = TAG(1, WIRE_VARINT);
+    *p++ = TAG(RAFT_ENTRY_FIELD_TYPE, WIRE_VARINT);
     p = varint_put(p, (uint64_t)entry->type);
-    *p++ = TAG(2, WIRE_VARINT);
+    *p++ = TAG(RAFT_ENTRY_FIELD_TERM, WIRE_VARINT);
     p = varint_put(p, entry->term);
-    *p++ = TAG(3, WIRE_VARINT);
+    *p++ = TAG(RAFT_ENTRY_FIELD_INDEX, WIRE_VARINT);
     p = varint_put(p, entry->index);
     if (has_data_field(entry)) {
-        p = wire_put_prefix(p, 4, entry->data.len);
+        p = wire_put_prefix(p, RAFT_ENTRY_FIELD_DATA, entry->data.len);
     }
     return (size_t)(p - ret_head);
 }
@@ -63,22 +64,22 @@ err raft_codec_entry_decode(struct bytes from, struct raft_entry *ret_entry)
         struct wire_field field;
         TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
         switch (tag_of(&field)) {
-        case TAG(1, WIRE_VARINT):
+        case TAG(RAFT_ENTRY_FIELD_TYPE, WIRE_VARINT):
             if (field.value > RAFT_ENTRY_CONF_CHANGE_V2)
                 return ERR_SYNTAX;
             entry.type = (enum raft_entry_type)field.value;
             break;
-        case TAG(2, WIRE_VARINT):
+        case TAG(RAFT_ENTRY_FIELD_TERM, WIRE_VARINT):
             TRY(number_of(&field, &entry.term));
             break;
-        case TAG(3, WIRE_VARINT):
+        case TAG(RAFT_ENTRY_FIELD_INDEX, WIRE_VARINT):
             TRY(number_of(&field, &entry.index));
             break;
-        case TAG(4, WIRE_BYTES):
+        case TAG(RAFT_ENTRY_FIELD_DATA, WIRE_BYTES):
             entry.data = field.bytes;
             break;
         default:
-            if (is_foreign(&field, 4))
+            if (is_foreign(&field, RAFT_ENTRY_FIELD_DATA))
                 return ERR_SYNTAX;
         }
     }
@@ -86,17 +87,17 @@ err raft_codec_entry_decode(struct bytes from, struct raft_entry *ret_entry)
     return OK;
 }
 
-/* ---- hard state: term 1, vote 2, commit 3 ------------------------------------------------ */
+/* ---- hard state -------------------------------------------------------------------------- */
 
 size_t raft_codec_state_encode(const struct raft_hard_state *state,
                                uint8_t ret_bytes[RAFT_CODEC_STATE_BYTES_MAX])
 {
     uint8_t *p = ret_bytes;
-    *p++ = TAG(1, WIRE_VARINT);
+    *p++ = TAG(HARD_STATE_FIELD_TERM, WIRE_VARINT);
     p = varint_put(p, state->term);
-    *p++ = TAG(2, WIRE_VARINT);
+    *p++ = TAG(HARD_STATE_FIELD_VOTE, WIRE_VARINT);
     p = varint_put(p, state->vote);
-    *p++ = TAG(3, WIRE_VARINT);
+    *p++ = TAG(HARD_STATE_FIELD_COMMIT, WIRE_VARINT);
     p = varint_put(p, state->commit);
     return (size_t)(p - ret_bytes);
 }
@@ -108,17 +109,17 @@ err raft_codec_state_decode(struct bytes from, struct raft_hard_state *ret_state
         struct wire_field field;
         TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
         switch (tag_of(&field)) {
-        case TAG(1, WIRE_VARINT):
+        case TAG(HARD_STATE_FIELD_TERM, WIRE_VARINT):
             TRY(number_of(&field, &state.term));
             break;
-        case TAG(2, WIRE_VARINT):
+        case TAG(HARD_STATE_FIELD_VOTE, WIRE_VARINT):
             state.vote = field.value;
             break;
-        case TAG(3, WIRE_VARINT):
+        case TAG(HARD_STATE_FIELD_COMMIT, WIRE_VARINT):
             TRY(number_of(&field, &state.commit));
             break;
         default:
-            if (is_foreign(&field, 3))
+            if (is_foreign(&field, HARD_STATE_FIELD_COMMIT))
                 return ERR_SYNTAX;
         }
     }
@@ -126,7 +127,7 @@ err raft_codec_state_decode(struct bytes from, struct raft_hard_state *ret_state
     return OK;
 }
 
-/* ---- conf state: voters 1, learners 2, voters_outgoing 3, learners_next 4, auto_leave 5 --- */
+/* ---- conf state -------------------------------------------------------------------------- */
 
 static size_t id_set_size(const struct raft_id_set *set)
 {
@@ -153,11 +154,11 @@ static size_t conf_state_size(const struct raft_conf_state *state)
 
 static uint8_t *conf_state_put(uint8_t *p, const struct raft_conf_state *state)
 {
-    p = id_set_put(p, TAG(1, WIRE_VARINT), &state->voters);
-    p = id_set_put(p, TAG(2, WIRE_VARINT), &state->learners);
-    p = id_set_put(p, TAG(3, WIRE_VARINT), &state->voters_outgoing);
-    p = id_set_put(p, TAG(4, WIRE_VARINT), &state->learners_next);
-    *p++ = TAG(5, WIRE_VARINT);
+    p = id_set_put(p, TAG(CONF_STATE_FIELD_VOTERS, WIRE_VARINT), &state->voters);
+    p = id_set_put(p, TAG(CONF_STATE_FIELD_LEARNERS, WIRE_VARINT), &state->learners);
+    p = id_set_put(p, TAG(CONF_STATE_FIELD_VOTERS_OUTGOING, WIRE_VARINT), &state->voters_outgoing);
+    p = id_set_put(p, TAG(CONF_STATE_FIELD_LEARNERS_NEXT, WIRE_VARINT), &state->learners_next);
+    *p++ = TAG(CONF_STATE_FIELD_AUTO_LEAVE, WIRE_VARINT);
     *p++ = state->auto_leave ? 1 : 0;
     return p;
 }
@@ -191,24 +192,27 @@ static err id_set_read(const struct wire_field *field, struct raft_id_set *set)
 err raft_codec_conf_state_decode(struct bytes from, struct raft_conf_state *ret_state)
 {
     struct raft_conf_state state = {0};
-    struct raft_id_set *sets[] = {NULL, &state.voters, &state.learners, &state.voters_outgoing,
-                                  &state.learners_next};
+    struct raft_id_set *sets[] = {[CONF_STATE_FIELD_VOTERS] = &state.voters,
+                                  [CONF_STATE_FIELD_LEARNERS] = &state.learners,
+                                  [CONF_STATE_FIELD_VOTERS_OUTGOING] = &state.voters_outgoing,
+                                  [CONF_STATE_FIELD_LEARNERS_NEXT] = &state.learners_next};
     while (from.len) {
         struct wire_field field;
         TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
         uint32_t number = field.number, wire = field.type;
-        if (number >= 1 && number <= 4 && (wire == WIRE_VARINT || wire == WIRE_BYTES))
+        if (number >= CONF_STATE_FIELD_VOTERS && number <= CONF_STATE_FIELD_LEARNERS_NEXT &&
+            (wire == WIRE_VARINT || wire == WIRE_BYTES))
             TRY(id_set_read(&field, sets[number]));
-        else if (tag_of(&field) == TAG(5, WIRE_VARINT))
+        else if (tag_of(&field) == TAG(CONF_STATE_FIELD_AUTO_LEAVE, WIRE_VARINT))
             state.auto_leave = field.value != 0;
-        else if (is_foreign(&field, 5))
+        else if (is_foreign(&field, CONF_STATE_FIELD_AUTO_LEAVE))
             return ERR_SYNTAX;
     }
     *ret_state = state;
     return OK;
 }
 
-/* ---- snapshot: data 1, metadata 2 { conf_state 1, index 2, term 3 } ---------------------- */
+/* ---- snapshot ---------------------------------------------------------------------------- */
 
 static size_t snapshot_metadata_size(const struct raft_snapshot *snapshot)
 {
@@ -229,13 +233,14 @@ static size_t snapshot_size(const struct raft_snapshot *snapshot)
 static uint8_t *snapshot_put(uint8_t *p, const struct raft_snapshot *snapshot)
 {
     if (snapshot->data.len)
-        p = wire_put_message_field(p, 1, snapshot->data);
-    p = wire_put_prefix(p, 2, snapshot_metadata_size(snapshot));
-    p = wire_put_prefix(p, 1, conf_state_size(&snapshot->conf_state));
+        p = wire_put_message_field(p, RAFT_SNAPSHOT_FIELD_DATA, snapshot->data);
+    p = wire_put_prefix(p, RAFT_SNAPSHOT_FIELD_METADATA, snapshot_metadata_size(snapshot));
+    p = wire_put_prefix(p, SNAPSHOT_METADATA_FIELD_CONF_STATE,
+                        conf_state_size(&snapshot->conf_state));
     p = conf_state_put(p, &snapshot->conf_state);
-    *p++ = TAG(2, WIRE_VARINT);
+    *p++ = TAG(SNAPSHOT_METADATA_FIELD_INDEX, WIRE_VARINT);
     p = varint_put(p, snapshot->index);
-    *p++ = TAG(3, WIRE_VARINT);
+    *p++ = TAG(SNAPSHOT_METADATA_FIELD_TERM, WIRE_VARINT);
     return varint_put(p, snapshot->term);
 }
 
@@ -255,17 +260,17 @@ static err snapshot_metadata_decode(struct bytes from, struct raft_snapshot *sna
         struct wire_field field;
         TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
         switch (tag_of(&field)) {
-        case TAG(1, WIRE_BYTES):
+        case TAG(SNAPSHOT_METADATA_FIELD_CONF_STATE, WIRE_BYTES):
             TRY(raft_codec_conf_state_decode(field.bytes, &snapshot->conf_state));
             break;
-        case TAG(2, WIRE_VARINT):
+        case TAG(SNAPSHOT_METADATA_FIELD_INDEX, WIRE_VARINT):
             TRY(number_of(&field, &snapshot->index));
             break;
-        case TAG(3, WIRE_VARINT):
+        case TAG(SNAPSHOT_METADATA_FIELD_TERM, WIRE_VARINT):
             TRY(number_of(&field, &snapshot->term));
             break;
         default:
-            if (is_foreign(&field, 3))
+            if (is_foreign(&field, SNAPSHOT_METADATA_FIELD_TERM))
                 return ERR_SYNTAX;
         }
     }
@@ -278,11 +283,11 @@ err raft_codec_snapshot_decode(struct bytes from, struct raft_snapshot *ret_snap
     while (from.len) {
         struct wire_field field;
         TRY(wire_field_take(&from, WIRE_VARINTS_EXACT, &field));
-        if (tag_of(&field) == TAG(1, WIRE_BYTES))
+        if (tag_of(&field) == TAG(RAFT_SNAPSHOT_FIELD_DATA, WIRE_BYTES))
             snapshot.data = field.bytes;
-        else if (tag_of(&field) == TAG(2, WIRE_BYTES))
+        else if (tag_of(&field) == TAG(RAFT_SNAPSHOT_FIELD_METADATA, WIRE_BYTES))
             TRY(snapshot_metadata_decode(field.bytes, &snapshot));
-        else if (is_foreign(&field, 2))
+        else if (is_foreign(&field, RAFT_SNAPSHOT_FIELD_METADATA))
             return ERR_SYNTAX;
     }
     *ret_snapshot = snapshot;
@@ -321,7 +326,7 @@ size_t raft_codec_message_size(const struct raft_message *m)
 
 static uint8_t *entry_put(uint8_t *p, const struct raft_entry *entry)
 {
-    p = wire_put_prefix(p, 7, raft_codec_entry_size(entry));
+    p = wire_put_prefix(p, MESSAGE_FIELD_ENTRIES, raft_codec_entry_size(entry));
     p += raft_codec_entry_head(entry, p);
     if (entry->data.len)
         memcpy(p, entry->data.data, entry->data.len);
@@ -333,31 +338,34 @@ static uint8_t *message_put(uint8_t *p, const struct raft_message *m)
     const struct {
         uint8_t tag;
         uint64_t value;
-    } before[] = {{TAG(1, WIRE_VARINT), m->type},     {TAG(2, WIRE_VARINT), m->to},
-                  {TAG(3, WIRE_VARINT), m->from},     {TAG(4, WIRE_VARINT), m->term},
-                  {TAG(5, WIRE_VARINT), m->log_term}, {TAG(6, WIRE_VARINT), m->index}};
+    } before[] = {{TAG(MESSAGE_FIELD_TYPE, WIRE_VARINT), m->type},
+                  {TAG(MESSAGE_FIELD_TO, WIRE_VARINT), m->to},
+                  {TAG(MESSAGE_FIELD_FROM, WIRE_VARINT), m->from},
+                  {TAG(MESSAGE_FIELD_TERM, WIRE_VARINT), m->term},
+                  {TAG(MESSAGE_FIELD_LOG_TERM, WIRE_VARINT), m->log_term},
+                  {TAG(MESSAGE_FIELD_INDEX, WIRE_VARINT), m->index}};
     for (size_t i = 0; i < sizeof(before) / sizeof(before[0]); i++) {
         *p++ = before[i].tag;
         p = varint_put(p, before[i].value);
     }
     for (size_t i = 0; i < m->entry_count; i++)
         p = entry_put(p, &m->entries[i]);
-    *p++ = TAG(8, WIRE_VARINT);
+    *p++ = TAG(MESSAGE_FIELD_COMMIT, WIRE_VARINT);
     p = varint_put(p, m->commit);
     if (!snapshot_is_empty(m->snapshot)) {
-        p = wire_put_prefix(p, 9, snapshot_size(m->snapshot));
+        p = wire_put_prefix(p, MESSAGE_FIELD_SNAPSHOT, snapshot_size(m->snapshot));
         p = snapshot_put(p, m->snapshot);
     }
-    *p++ = TAG(10, WIRE_VARINT);
+    *p++ = TAG(MESSAGE_FIELD_REJECT, WIRE_VARINT);
     *p++ = m->reject ? 1 : 0;
-    *p++ = TAG(11, WIRE_VARINT);
+    *p++ = TAG(MESSAGE_FIELD_REJECT_HINT, WIRE_VARINT);
     p = varint_put(p, m->reject_hint);
     if (m->context.len)
-        p = wire_put_message_field(p, 12, m->context);
-    *p++ = TAG(13, WIRE_VARINT);
+        p = wire_put_message_field(p, MESSAGE_FIELD_CONTEXT, m->context);
+    *p++ = TAG(MESSAGE_FIELD_VOTE, WIRE_VARINT);
     p = varint_put(p, m->vote);
     for (size_t i = 0; i < m->response_count; i++) {
-        p = wire_put_prefix(p, 14, raft_codec_message_size(&m->responses[i]));
+        p = wire_put_prefix(p, MESSAGE_FIELD_RESPONSES, raft_codec_message_size(&m->responses[i]));
         p = message_put(p, &m->responses[i]); /* one level: checked by the caller */
     }
     return p;
@@ -403,8 +411,10 @@ static err message_arrays_make(struct bytes from, struct arena *arena,
                                struct message_arrays *ret_arrays)
 {
     size_t entries, responses;
-    TRY(fields_count(from, TAG(7, WIRE_BYTES), RAFT_CODEC_ENTRIES_MAX, &entries));
-    TRY(fields_count(from, TAG(14, WIRE_BYTES), RAFT_CODEC_RESPONSES_MAX, &responses));
+    TRY(fields_count(from, TAG(MESSAGE_FIELD_ENTRIES, WIRE_BYTES), RAFT_CODEC_ENTRIES_MAX,
+                     &entries));
+    TRY(fields_count(from, TAG(MESSAGE_FIELD_RESPONSES, WIRE_BYTES), RAFT_CODEC_RESPONSES_MAX,
+                     &responses));
     struct message_arrays arrays = {0};
     if (entries)
         arrays.entries = ARENA_ARRAY(arena, struct raft_entry, entries);
@@ -429,46 +439,46 @@ static err message_field_read(const struct wire_field *field, struct arena *aren
                               const struct message_arrays *arrays, struct raft_message *m)
 {
     switch (tag_of(field)) {
-    case TAG(1, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_TYPE, WIRE_VARINT):
         if (field->value >= RAFT_MESSAGE_TYPE_COUNT)
             return ERR_SYNTAX;
         m->type = (enum raft_message_type)field->value;
         return OK;
-    case TAG(2, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_TO, WIRE_VARINT):
         m->to = field->value;
         return OK;
-    case TAG(3, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_FROM, WIRE_VARINT):
         m->from = field->value;
         return OK;
-    case TAG(4, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_TERM, WIRE_VARINT):
         return number_of(field, &m->term);
-    case TAG(5, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_LOG_TERM, WIRE_VARINT):
         return number_of(field, &m->log_term);
-    case TAG(6, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_INDEX, WIRE_VARINT):
         return number_of(field, &m->index);
-    case TAG(7, WIRE_BYTES):
+    case TAG(MESSAGE_FIELD_ENTRIES, WIRE_BYTES):
         CHECK(arrays->entries);
         TRY(raft_codec_entry_decode(field->bytes, &arrays->entries[m->entry_count]));
         m->entry_count++;
         return OK;
-    case TAG(8, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_COMMIT, WIRE_VARINT):
         return number_of(field, &m->commit);
-    case TAG(9, WIRE_BYTES):
+    case TAG(MESSAGE_FIELD_SNAPSHOT, WIRE_BYTES):
         return message_snapshot_read(field, arena, m);
-    case TAG(10, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_REJECT, WIRE_VARINT):
         m->reject = field->value != 0;
         return OK;
-    case TAG(11, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_REJECT_HINT, WIRE_VARINT):
         return number_of(field, &m->reject_hint);
-    case TAG(12, WIRE_BYTES):
+    case TAG(MESSAGE_FIELD_CONTEXT, WIRE_BYTES):
         if (field->bytes.len > RAFT_CONTEXT_BYTES_MAX)
             return ERR_LIMIT;
         m->context = field->bytes;
         return OK;
-    case TAG(13, WIRE_VARINT):
+    case TAG(MESSAGE_FIELD_VOTE, WIRE_VARINT):
         m->vote = field->value;
         return OK;
-    case TAG(14, WIRE_BYTES):
+    case TAG(MESSAGE_FIELD_RESPONSES, WIRE_BYTES):
         if (depth >= RAFT_CODEC_DEPTH_MAX)
             return ERR_LIMIT;
         CHECK(arrays->responses);
@@ -476,7 +486,7 @@ static err message_field_read(const struct wire_field *field, struct arena *aren
         m->response_count++;
         return OK;
     default:
-        return is_foreign(field, 14) ? ERR_SYNTAX : OK;
+        return is_foreign(field, MESSAGE_FIELD_RESPONSES) ? ERR_SYNTAX : OK;
     }
 }
 

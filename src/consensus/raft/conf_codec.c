@@ -1,9 +1,8 @@
-/* ConfChange:        1 id, 2 type, 3 node_id: varints; 4 context: bytes
- * ConfChangeV2:      1 transition: varint; 2 changes: repeated message; 3 context: bytes
- * ConfChangeSingle:  1 type, 2 node_id: varints
+/* ConfChange, ConfChangeV2 and ConfChangeSingle of raftpb.
  * Varint fields are always written, zero or not; empty contexts are left out. */
 #include "raft/conf_codec.h"
 
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 static bool field_is(const struct wire_field *self, uint32_t number, enum wire_type type)
@@ -25,13 +24,13 @@ static err decode_v1(struct bytes data, struct raft_conf_change *change)
     while (data.len > 0) {
         struct wire_field field;
         TRY(wire_field_take(&data, WIRE_VARINTS_WRAPPING, &field));
-        if (field_is(&field, 1, WIRE_VARINT))
+        if (field_is(&field, CHANGE_FIELD_ID, WIRE_VARINT))
             change->id = field.value;
-        else if (field_is(&field, 2, WIRE_VARINT))
+        else if (field_is(&field, CHANGE_FIELD_TYPE, WIRE_VARINT))
             TRY(type_of(field.value, &change->changes[0].type));
-        else if (field_is(&field, 3, WIRE_VARINT))
+        else if (field_is(&field, CHANGE_FIELD_NODE_ID, WIRE_VARINT))
             change->changes[0].node_id = field.value;
-        else if (field_is(&field, 4, WIRE_BYTES))
+        else if (field_is(&field, CHANGE_FIELD_CONTEXT, WIRE_BYTES))
             change->context = field.bytes;
     }
     return OK;
@@ -42,9 +41,9 @@ static err decode_single(struct bytes data, struct raft_conf_single *single)
     while (data.len > 0) {
         struct wire_field field;
         TRY(wire_field_take(&data, WIRE_VARINTS_WRAPPING, &field));
-        if (field_is(&field, 1, WIRE_VARINT))
+        if (field_is(&field, CHANGE_SINGLE_FIELD_TYPE, WIRE_VARINT))
             TRY(type_of(field.value, &single->type));
-        else if (field_is(&field, 2, WIRE_VARINT))
+        else if (field_is(&field, CHANGE_SINGLE_FIELD_NODE_ID, WIRE_VARINT))
             single->node_id = field.value;
     }
     return OK;
@@ -55,16 +54,16 @@ static err decode_v2(struct bytes data, struct raft_conf_change *change)
     while (data.len > 0) {
         struct wire_field field;
         TRY(wire_field_take(&data, WIRE_VARINTS_WRAPPING, &field));
-        if (field_is(&field, 1, WIRE_VARINT)) {
+        if (field_is(&field, CHANGE_V2_FIELD_TRANSITION, WIRE_VARINT)) {
             if (field.value > RAFT_TRANSITION_JOINT_EXPLICIT)
                 return ERR_SYNTAX;
             change->transition = (enum raft_conf_transition)field.value;
-        } else if (field_is(&field, 2, WIRE_BYTES)) {
+        } else if (field_is(&field, CHANGE_V2_FIELD_CHANGES, WIRE_BYTES)) {
             if (change->count == RAFT_MEMBERS_MAX)
                 return ERR_LIMIT;
             TRY(decode_single(field.bytes, &change->changes[change->count]));
             change->count++;
-        } else if (field_is(&field, 3, WIRE_BYTES)) {
+        } else if (field_is(&field, CHANGE_V2_FIELD_CONTEXT, WIRE_BYTES)) {
             change->context = field.bytes;
         }
     }
@@ -102,18 +101,18 @@ static err put_bytes(struct buf *buf, uint32_t number, struct bytes bytes)
 
 static err encode_single(struct buf *buf, const struct raft_conf_single *single)
 {
-    TRY(put_number(buf, 1, single->type));
-    return put_number(buf, 2, single->node_id);
+    TRY(put_number(buf, CHANGE_SINGLE_FIELD_TYPE, single->type));
+    return put_number(buf, CHANGE_SINGLE_FIELD_NODE_ID, single->node_id);
 }
 
 static err encode_v1(const struct raft_conf_change *change, struct buf *buf)
 {
     if (change->count != 1 || change->transition != RAFT_TRANSITION_AUTO)
         return ERR_USAGE;
-    TRY(put_number(buf, 1, change->id));
-    TRY(put_number(buf, 2, change->changes[0].type));
-    TRY(put_number(buf, 3, change->changes[0].node_id));
-    return change->context.len > 0 ? put_bytes(buf, 4, change->context) : OK;
+    TRY(put_number(buf, CHANGE_FIELD_ID, change->id));
+    TRY(put_number(buf, CHANGE_FIELD_TYPE, change->changes[0].type));
+    TRY(put_number(buf, CHANGE_FIELD_NODE_ID, change->changes[0].node_id));
+    return change->context.len > 0 ? put_bytes(buf, CHANGE_FIELD_CONTEXT, change->context) : OK;
 }
 
 err raft_conf_change_encode(enum raft_entry_type type, const struct raft_conf_change *change,
@@ -122,12 +121,12 @@ err raft_conf_change_encode(enum raft_entry_type type, const struct raft_conf_ch
     if (type == RAFT_ENTRY_CONF_CHANGE)
         return encode_v1(change, buf);
     CHECK(type == RAFT_ENTRY_CONF_CHANGE_V2 && change->count <= RAFT_MEMBERS_MAX);
-    TRY(put_number(buf, 1, change->transition));
+    TRY(put_number(buf, CHANGE_V2_FIELD_TRANSITION, change->transition));
     for (uint32_t i = 0; i < change->count; i++) {
         struct buf AUTO(buf_done) single;
         buf_init(&single, 32);
         TRY(encode_single(&single, &change->changes[i]));
-        TRY(put_bytes(buf, 2, buf_bytes(&single)));
+        TRY(put_bytes(buf, CHANGE_V2_FIELD_CHANGES, buf_bytes(&single)));
     }
-    return change->context.len > 0 ? put_bytes(buf, 3, change->context) : OK;
+    return change->context.len > 0 ? put_bytes(buf, CHANGE_V2_FIELD_CONTEXT, change->context) : OK;
 }

@@ -16,7 +16,6 @@
 /* Few entries follow an alarm, because writes are refused before they reach the log. */
 enum { RECALL_ENTRIES_MAX = 5000, RECALL_BYTES_MAX = 64 << 20 };
 /* Of InternalRaftRequest, its header and its AlarmRequest. */
-enum { FIELD_ID = 1, FIELD_ACTION = 1, FIELD_MEMBER = 2 };
 enum { ACTION_ACTIVATE = 1, ACTION_DEACTIVATE = 2 };
 
 bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)
@@ -72,10 +71,11 @@ void disk_recall_alarms(struct replica *self)
         if (index <= self->log.snapshot_index || index > self->log.last ||
             log.entries(log.ctx, index, index + 1, UINT64_MAX, 1, &entry, &count).code)
             return;
-        uint64_t action = number_in(entry.data, ENTRY_FIELD_ALARM, FIELD_ACTION);
-        uint64_t member_id = number_in(entry.data, ENTRY_FIELD_ALARM, FIELD_MEMBER);
+        uint64_t action = number_in(entry.data, ENTRY_FIELD_ALARM, ALARM_FIELD_ACTION);
+        uint64_t member_id = number_in(entry.data, ENTRY_FIELD_ALARM, ALARM_FIELD_MEMBER_ID);
         if (action == ACTION_ACTIVATE) {
-            disk_alarm_applied(self, number_in(entry.data, ENTRY_FIELD_HEADER, FIELD_ID));
+            disk_alarm_applied(self,
+                               number_in(entry.data, ENTRY_FIELD_HEADER, ENTRY_HEADER_FIELD_ID));
             relief_note_alarm(self, entry.data);
         }
         bytes += entry.data.len;

@@ -4,10 +4,16 @@
 #include "base/crc.h"
 #include "base/number.h"
 #include "base/varint.h"
+#include "wire/numbers.h"
+#include "wire/splice.h"
 
 #include <stdio.h>
 
-enum { TAG_TYPE = 0x08, TAG_CRC = 0x10, TAG_DATA = 0x1a };
+enum {
+    TAG_TYPE = WAL_RECORD_FIELD_TYPE << 3 | WIRE_VARINT,
+    TAG_CRC = WAL_RECORD_FIELD_CRC << 3 | WIRE_VARINT,
+    TAG_DATA = WAL_RECORD_FIELD_DATA << 3 | WIRE_BYTES,
+};
 
 #define SIZE_MASK (((uint64_t)1 << 56) - 1)
 

@@ -5,6 +5,8 @@
 #include "base/crc.h"
 #include "base/varint.h"
 #include "raft/codec.h"
+#include "wire/numbers.h"
+#include "wire/splice.h"
 
 #include <stdlib.h>
 
@@ -186,12 +188,12 @@ err wal_plan_snapshot(struct wal_plan *self, const struct wal_snapshot *snapshot
     uint8_t *p = head;
     if (snapshot->conf_state.len > WAL_RECORD_BYTES_MAX - sizeof(head) - WAL_HEAD_BYTES_MAX - 8)
         return ERR_LIMIT;
-    *p++ = 0x08; /* index 1 */
+    *p++ = WAL_SNAPSHOT_FIELD_INDEX << 3 | WIRE_VARINT;
     p = varint_put(p, snapshot->index);
-    *p++ = 0x10; /* term 2 */
+    *p++ = WAL_SNAPSHOT_FIELD_TERM << 3 | WIRE_VARINT;
     p = varint_put(p, snapshot->term);
     if (snapshot->conf_state.len) {
-        *p++ = 0x1a; /* conf_state 3 */
+        *p++ = WAL_SNAPSHOT_FIELD_CONF_STATE << 3 | WIRE_BYTES;
         p = varint_put(p, snapshot->conf_state.len);
     }
     put_record(self, WAL_SNAPSHOT, bytes_of(head, (size_t)(p - head)), snapshot->conf_state);

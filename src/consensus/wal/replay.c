@@ -5,6 +5,8 @@
 #include "base/crc.h"
 #include "base/varint.h"
 #include "raft/codec.h"
+#include "wire/numbers.h"
+#include "wire/splice.h"
 
 #include <stdlib.h>
 
@@ -132,17 +134,17 @@ static bool snapshot_parse(struct bytes data, struct wal_snapshot *ret_snapshot)
     struct wal_snapshot snapshot = {0};
     const uint8_t *p = data.data, *end = p + data.len;
     uint64_t len;
-    if (p < end && *p == 0x08) {
+    if (p < end && *p == (WAL_SNAPSHOT_FIELD_INDEX << 3 | WIRE_VARINT)) {
         p++;
         if (!varint_get_minimal(&p, end, &snapshot.index))
             return false;
     }
-    if (p < end && *p == 0x10) {
+    if (p < end && *p == (WAL_SNAPSHOT_FIELD_TERM << 3 | WIRE_VARINT)) {
         p++;
         if (!varint_get_minimal(&p, end, &snapshot.term))
             return false;
     }
-    if (p < end && *p == 0x1a) {
+    if (p < end && *p == (WAL_SNAPSHOT_FIELD_CONF_STATE << 3 | WIRE_BYTES)) {
         p++;
         if (!varint_get_minimal(&p, end, &len) || len != (uint64_t)(end - p))
             return false;

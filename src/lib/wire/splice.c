@@ -1,46 +1,28 @@
 #include "wire/splice.h"
+#include "wire/numbers.h"
 
 #include "wire/scan.h"
 
-/* mvccpb.KeyValue; a stored format, so its numbers stand here too. */
-enum {
-    KV_KEY = 1,
-    KV_CREATE_REVISION = 2,
-    KV_MOD_REVISION = 3,
-    KV_VERSION = 4,
-    KV_VALUE = 5,
-    KV_LEASE = 6,
-};
-
-/* etcdserverpb.ResponseHeader, and its own number in the responses. */
-enum {
-    HEADER = 1,
-    HEADER_CLUSTER_ID = 1,
-    HEADER_MEMBER_ID = 2,
-    HEADER_REVISION = 3,
-    HEADER_RAFT_TERM = 4,
-};
-
 static size_t header_size(const struct wire_header *header)
 {
-    return wire_varint_field_size(HEADER_CLUSTER_ID, header->cluster_id) +
-           wire_varint_field_size(HEADER_MEMBER_ID, header->member_id) +
-           wire_varint_field_size(HEADER_REVISION, (uint64_t)header->revision) +
-           wire_varint_field_size(HEADER_RAFT_TERM, header->raft_term);
+    return wire_varint_field_size(HEADER_FIELD_CLUSTER_ID, header->cluster_id) +
+           wire_varint_field_size(HEADER_FIELD_MEMBER_ID, header->member_id) +
+           wire_varint_field_size(HEADER_FIELD_REVISION, (uint64_t)header->revision) +
+           wire_varint_field_size(HEADER_FIELD_RAFT_TERM, header->raft_term);
 }
 
 size_t wire_header_field_size(const struct wire_header *header)
 {
-    return wire_message_field_size(HEADER, header_size(header));
+    return wire_message_field_size(ANSWER_FIELD_HEADER, header_size(header));
 }
 
 uint8_t *wire_put_header_field(uint8_t *at, const struct wire_header *header)
 {
-    at = wire_put_prefix(at, HEADER, header_size(header));
-    at = wire_put_varint_field(at, HEADER_CLUSTER_ID, header->cluster_id);
-    at = wire_put_varint_field(at, HEADER_MEMBER_ID, header->member_id);
-    at = wire_put_varint_field(at, HEADER_REVISION, (uint64_t)header->revision);
-    return wire_put_varint_field(at, HEADER_RAFT_TERM, header->raft_term);
+    at = wire_put_prefix(at, ANSWER_FIELD_HEADER, header_size(header));
+    at = wire_put_varint_field(at, HEADER_FIELD_CLUSTER_ID, header->cluster_id);
+    at = wire_put_varint_field(at, HEADER_FIELD_MEMBER_ID, header->member_id);
+    at = wire_put_varint_field(at, HEADER_FIELD_REVISION, (uint64_t)header->revision);
+    return wire_put_varint_field(at, HEADER_FIELD_RAFT_TERM, header->raft_term);
 }
 
 bool wire_field_iter_next(struct wire_field_iter *self, struct wire_field *ret_field)
@@ -69,22 +51,22 @@ struct wire_field wire_field_find(struct bytes message, uint32_t number, enum wi
 
 size_t wire_kv_size(const struct wire_kv *kv)
 {
-    return wire_bytes_field_size(KV_KEY, kv->key.len) +
-           wire_varint_field_size(KV_CREATE_REVISION, (uint64_t)kv->create_revision) +
-           wire_varint_field_size(KV_MOD_REVISION, (uint64_t)kv->mod_revision) +
-           wire_varint_field_size(KV_VERSION, (uint64_t)kv->version) +
-           wire_bytes_field_size(KV_VALUE, kv->value.len) +
-           wire_varint_field_size(KV_LEASE, (uint64_t)kv->lease);
+    return wire_bytes_field_size(KV_FIELD_KEY, kv->key.len) +
+           wire_varint_field_size(KV_FIELD_CREATE_REVISION, (uint64_t)kv->create_revision) +
+           wire_varint_field_size(KV_FIELD_MOD_REVISION, (uint64_t)kv->mod_revision) +
+           wire_varint_field_size(KV_FIELD_VERSION, (uint64_t)kv->version) +
+           wire_bytes_field_size(KV_FIELD_VALUE, kv->value.len) +
+           wire_varint_field_size(KV_FIELD_LEASE, (uint64_t)kv->lease);
 }
 
 uint8_t *wire_put_kv(uint8_t *at, const struct wire_kv *kv)
 {
-    at = wire_put_bytes_field(at, KV_KEY, kv->key);
-    at = wire_put_varint_field(at, KV_CREATE_REVISION, (uint64_t)kv->create_revision);
-    at = wire_put_varint_field(at, KV_MOD_REVISION, (uint64_t)kv->mod_revision);
-    at = wire_put_varint_field(at, KV_VERSION, (uint64_t)kv->version);
-    at = wire_put_bytes_field(at, KV_VALUE, kv->value);
-    return wire_put_varint_field(at, KV_LEASE, (uint64_t)kv->lease);
+    at = wire_put_bytes_field(at, KV_FIELD_KEY, kv->key);
+    at = wire_put_varint_field(at, KV_FIELD_CREATE_REVISION, (uint64_t)kv->create_revision);
+    at = wire_put_varint_field(at, KV_FIELD_MOD_REVISION, (uint64_t)kv->mod_revision);
+    at = wire_put_varint_field(at, KV_FIELD_VERSION, (uint64_t)kv->version);
+    at = wire_put_bytes_field(at, KV_FIELD_VALUE, kv->value);
+    return wire_put_varint_field(at, KV_FIELD_LEASE, (uint64_t)kv->lease);
 }
 
 /* All numbers are below 16, so each tag is one byte. The field, if it is next; its absence is
@@ -123,12 +105,12 @@ err wire_kv_read(struct bytes blob, struct wire_kv *ret_kv)
     bool canonical = true;
     const uint8_t *at = blob.data;
     const uint8_t *end = bytes_end(blob);
-    TRY(kv_bytes(&at, end, KV_KEY, &canonical, &kv.key));
-    TRY(kv_varint(&at, end, KV_CREATE_REVISION, &canonical, &kv.create_revision));
-    TRY(kv_varint(&at, end, KV_MOD_REVISION, &canonical, &kv.mod_revision));
-    TRY(kv_varint(&at, end, KV_VERSION, &canonical, &kv.version));
-    TRY(kv_bytes(&at, end, KV_VALUE, &canonical, &kv.value));
-    TRY(kv_varint(&at, end, KV_LEASE, &canonical, &kv.lease));
+    TRY(kv_bytes(&at, end, KV_FIELD_KEY, &canonical, &kv.key));
+    TRY(kv_varint(&at, end, KV_FIELD_CREATE_REVISION, &canonical, &kv.create_revision));
+    TRY(kv_varint(&at, end, KV_FIELD_MOD_REVISION, &canonical, &kv.mod_revision));
+    TRY(kv_varint(&at, end, KV_FIELD_VERSION, &canonical, &kv.version));
+    TRY(kv_bytes(&at, end, KV_FIELD_VALUE, &canonical, &kv.value));
+    TRY(kv_varint(&at, end, KV_FIELD_LEASE, &canonical, &kv.lease));
     if (at != end || !canonical)
         return ERR_SYNTAX;
     *ret_kv = kv;

@@ -1,9 +1,8 @@
 #include "datadir/log_metadata.h"
 
 #include "base/prng.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
-
-enum { FIELD_MEMBER_ID = 1, FIELD_CLUSTER_ID = 2, FIELD_LOG_ID = 1000, FIELD_ORIGIN = 1001 };
 
 #define BYTES_MAX (4 * (2 + VARINT_BYTES_MAX) + ORIGIN_TEXT_BYTES)
 
@@ -19,10 +18,11 @@ struct bytes log_metadata_encode(const struct log_metadata *self, struct arena *
     char text[ORIGIN_TEXT_BYTES];
     struct bytes origin = bytes_str(origin_format(self->origin, text));
     uint8_t *bytes = arena_alloc_bytes(arena, BYTES_MAX);
-    uint8_t *at = varint_put(wire_put_tag(bytes, FIELD_MEMBER_ID, WIRE_VARINT), self->member_id);
-    at = varint_put(wire_put_tag(at, FIELD_CLUSTER_ID, WIRE_VARINT), self->cluster_id);
-    at = varint_put(wire_put_tag(at, FIELD_LOG_ID, WIRE_VARINT), self->log_id);
-    at = varint_put(wire_put_tag(at, FIELD_ORIGIN, WIRE_BYTES), origin.len);
+    uint8_t *at =
+        varint_put(wire_put_tag(bytes, METADATA_FIELD_MEMBER_ID, WIRE_VARINT), self->member_id);
+    at = varint_put(wire_put_tag(at, METADATA_FIELD_CLUSTER_ID, WIRE_VARINT), self->cluster_id);
+    at = varint_put(wire_put_tag(at, METADATA_FIELD_LOG_ID, WIRE_VARINT), self->log_id);
+    at = varint_put(wire_put_tag(at, METADATA_FIELD_ORIGIN, WIRE_BYTES), origin.len);
     memcpy(at, origin.data, origin.len);
     return bytes_of(bytes, (size_t)(at - bytes) + origin.len);
 }
@@ -33,13 +33,13 @@ err log_metadata_decode(struct bytes bytes, struct log_metadata *ret_metadata)
     struct wire_field_iter iter = wire_field_iter_of(bytes);
     struct wire_field field;
     while (wire_field_iter_next(&iter, &field)) {
-        if (field.number == FIELD_MEMBER_ID && field.type == WIRE_VARINT)
+        if (field.number == METADATA_FIELD_MEMBER_ID && field.type == WIRE_VARINT)
             self.member_id = field.value;
-        if (field.number == FIELD_CLUSTER_ID && field.type == WIRE_VARINT)
+        if (field.number == METADATA_FIELD_CLUSTER_ID && field.type == WIRE_VARINT)
             self.cluster_id = field.value;
-        if (field.number == FIELD_LOG_ID && field.type == WIRE_VARINT)
+        if (field.number == METADATA_FIELD_LOG_ID && field.type == WIRE_VARINT)
             self.log_id = field.value;
-        if (field.number == FIELD_ORIGIN && field.type == WIRE_BYTES)
+        if (field.number == METADATA_FIELD_ORIGIN && field.type == WIRE_BYTES)
             self.origin = origin_parse(field.bytes);
     }
     if (wire_field_iter_end(&iter).code || !self.member_id || !self.cluster_id)

@@ -3,6 +3,7 @@
 
 #include "base/budget.h"
 #include "state/auth.h"
+#include "wire/numbers.h"
 
 /* One slice of a list takes this many short names. */
 #define LIST_BUDGET     2000
@@ -115,6 +116,7 @@ static void listing_release(struct request *request)
 static err put_names(struct listing *self, const struct mvcc_view *view, unsigned budget)
 {
     struct buf *out = &self->names;
+    _Static_assert(USER_LIST_FIELD_USERS == ROLE_LIST_FIELD_ROLES, "one encoding serves both");
     struct mvcc_bucket_cursor at;
     struct bytes last =
         out->len ? bytes_skip(buf_bytes(out), out->len - self->last_name_bytes) : BYTES_NONE;
@@ -125,9 +127,10 @@ static err put_names(struct listing *self, const struct mvcc_view *view, unsigne
         if (budget == 0)
             return ERR_AGAIN;
         size_t len = self->last_name_bytes = mvcc_bucket_cursor_key_bytes(&at);
-        size_t size = wire_message_field_size(2, len);
+        size_t size = wire_message_field_size(USER_LIST_FIELD_USERS, len);
         TRY(buf_reserve(out, size));
-        mvcc_bucket_cursor_key(&at, wire_put_prefix(out->data + out->len, 2, len));
+        mvcc_bucket_cursor_key(&at,
+                               wire_put_prefix(out->data + out->len, USER_LIST_FIELD_USERS, len));
         out->len += size;
         budget_spend(&budget, 1 + len / LIST_COST_BYTES);
     }

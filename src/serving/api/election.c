@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "v3electionpb.pb-c.h"
 #include "wire/encode.h"
+#include "wire/numbers.h"
 
 #define NOT_LEADER     "election: not leader"
 #define NO_LEADER      "election: no leader"
@@ -25,17 +26,19 @@ static void elected(struct request *request)
     struct bytes name = bytes_of(self->prefix.data, self->prefix.len - 1);
     struct wire_header header =
         request_header(request, front_view(request->front), self->made_revision);
-    size_t leader = wire_bytes_field_size(1, name.len) + wire_bytes_field_size(2, self->key.len) +
-                    wire_varint_field_size(3, (uint64_t)self->create) +
-                    wire_varint_field_size(4, (uint64_t)self->lease);
-    uint8_t *bytes = arena_alloc_bytes(&request->arena, WIRE_HEADER_FIELD_BYTES_MAX +
-                                                            wire_message_field_size(2, leader));
+    size_t leader = wire_bytes_field_size(LEADER_KEY_FIELD_NAME, name.len) +
+                    wire_bytes_field_size(LEADER_KEY_FIELD_KEY, self->key.len) +
+                    wire_varint_field_size(LEADER_KEY_FIELD_REV, (uint64_t)self->create) +
+                    wire_varint_field_size(LEADER_KEY_FIELD_LEASE, (uint64_t)self->lease);
+    uint8_t *bytes = arena_alloc_bytes(
+        &request->arena, WIRE_HEADER_FIELD_BYTES_MAX +
+                             wire_message_field_size(CAMPAIGN_ANSWER_FIELD_LEADER, leader));
     uint8_t *at = wire_put_header_field(bytes, &header);
-    at = wire_put_prefix(at, 2, leader);
-    at = wire_put_bytes_field(at, 1, name);
-    at = wire_put_bytes_field(at, 2, self->key);
-    at = wire_put_varint_field(at, 3, (uint64_t)self->create);
-    at = wire_put_varint_field(at, 4, (uint64_t)self->lease);
+    at = wire_put_prefix(at, CAMPAIGN_ANSWER_FIELD_LEADER, leader);
+    at = wire_put_bytes_field(at, LEADER_KEY_FIELD_NAME, name);
+    at = wire_put_bytes_field(at, LEADER_KEY_FIELD_KEY, self->key);
+    at = wire_put_varint_field(at, LEADER_KEY_FIELD_REV, (uint64_t)self->create);
+    at = wire_put_varint_field(at, LEADER_KEY_FIELD_LEASE, (uint64_t)self->lease);
     struct bytes part = bytes_of(bytes, (size_t)(at - bytes));
     lock_queue_keep_key(request);
     request_answer(request, &part, 1);
@@ -141,7 +144,8 @@ static unsigned leader_parts(const struct request *request, int64_t revision, st
                              uint8_t *head, struct bytes ret_parts[2])
 {
     struct wire_header header = request_header(request, front_view(request->front), revision);
-    uint8_t *at = wire_put_prefix(wire_put_header_field(head, &header), 2, kv.len);
+    uint8_t *at =
+        wire_put_prefix(wire_put_header_field(head, &header), LEADER_ANSWER_FIELD_KV, kv.len);
     ret_parts[0] = bytes_of(head, (size_t)(at - head));
     ret_parts[1] = kv;
     return 2;

@@ -25,7 +25,8 @@
 /* RangeResponse without its header: walk, more, count. */
 static size_t range_tail_size(const struct answer_walk *walk)
 {
-    return wire_varint_field_size(3, walk->more) + wire_varint_field_size(4, walk->count);
+    return wire_varint_field_size(RANGE_ANSWER_FIELD_MORE, walk->more) +
+           wire_varint_field_size(RANGE_ANSWER_FIELD_COUNT, walk->count);
 }
 
 static void range_tail_put(struct answer *answer, const struct answer_walk *walk)
@@ -34,8 +35,8 @@ static void range_tail_put(struct answer *answer, const struct answer_walk *walk
     if (size == 0)
         return;
     uint8_t *at = answer_literal(answer, size);
-    at = wire_put_varint_field(at, 3, walk->more);
-    wire_put_varint_field(at, 4, walk->count);
+    at = wire_put_varint_field(at, RANGE_ANSWER_FIELD_MORE, walk->more);
+    wire_put_varint_field(at, RANGE_ANSWER_FIELD_COUNT, walk->count);
 }
 
 static void put_header(struct answer *answer, const struct wire_header *header)
@@ -117,11 +118,12 @@ static void answer_one_key(struct request *request, const struct wire_header *he
     uint8_t head[WIRE_HEADER_FIELD_BYTES_MAX + 1 + VARINT_BYTES_MAX], count[1 + VARINT_BYTES_MAX];
     uint8_t *head_end = wire_put_header_field(head, header);
     if (found)
-        head_end = wire_put_prefix(head_end, 2, blob.len);
+        head_end = wire_put_prefix(head_end, RANGE_ANSWER_FIELD_KVS, blob.len);
     const struct bytes parts[] = {
         bytes_of(head, (size_t)(head_end - head)),
         blob,
-        bytes_of(count, (size_t)(wire_put_varint_field(count, 4, 1) - count)),
+        bytes_of(count,
+                 (size_t)(wire_put_varint_field(count, RANGE_ANSWER_FIELD_COUNT, 1) - count)),
     };
     request_answer(request, parts, found ? 3 : 1);
 }
@@ -154,7 +156,7 @@ static bool range_job(struct request *request)
     struct walk_answer *ctx = ARENA_NEW(&request->arena, struct walk_answer);
     ctx->header = header;
     struct answer *answer = answer_new(request);
-    ctx->walk = answer_walk(answer, &options, seq, 2);
+    ctx->walk = answer_walk(answer, &options, seq, RANGE_ANSWER_FIELD_KVS);
     answer_start(answer, compose_range, ctx);
     return false;
 }
@@ -231,7 +233,7 @@ static void put_done(struct request *request, const struct replica_reply *reply)
     ctx->header = request_header(request, front_view(request->front), result->revision);
     struct mvcc_range_options options = {.span = *span, .skip_count = true};
     struct answer *answer = answer_new_of_write(request);
-    ctx->walk = answer_walk(answer, &options, result->op.seq, 2);
+    ctx->walk = answer_walk(answer, &options, result->op.seq, PUT_ANSWER_FIELD_PREV_KV);
     answer_start(answer, compose_put, ctx);
 }
 
@@ -269,9 +271,10 @@ static void compose_delete(struct answer *answer, void *ctx)
 {
     struct walk_answer *self = ctx;
     put_header(answer, &self->header);
-    size_t size = wire_varint_field_size(2, (uint64_t)self->deleted);
+    size_t size = wire_varint_field_size(DELETE_ANSWER_FIELD_DELETED, (uint64_t)self->deleted);
     if (size)
-        wire_put_varint_field(answer_literal(answer, size), 2, (uint64_t)self->deleted);
+        wire_put_varint_field(answer_literal(answer, size), DELETE_ANSWER_FIELD_DELETED,
+                              (uint64_t)self->deleted);
     if (self->walk)
         answer_splice(answer, self->walk);
 }
@@ -290,7 +293,7 @@ static void delete_done(struct request *request, const struct replica_reply *rep
     struct answer *answer = answer_new_of_write(request);
     if (span && ctx->deleted) {
         struct mvcc_range_options options = {.span = *span, .skip_count = true};
-        ctx->walk = answer_walk(answer, &options, result->op.seq, 3);
+        ctx->walk = answer_walk(answer, &options, result->op.seq, DELETE_ANSWER_FIELD_PREV_KVS);
     }
     answer_start(answer, compose_delete, ctx);
 }

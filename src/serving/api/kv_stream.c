@@ -8,6 +8,7 @@
 #include "front/answer.h"
 #include "mvcc/range.h"
 #include "state/op_metrics.h"
+#include "wire/numbers.h"
 
 #define FIRST_CHUNK_KEYS 10
 #define BUDGET           2000
@@ -89,9 +90,11 @@ static err add_key(struct range_stream *self, const struct mvcc_view *view)
     else
         TRY(mvcc_range_item_key(&self->range, view, &kv));
     struct wire_kv plain = answer_strip(&kv);
-    size_t inner = wire_kv_size(&plain), size = wire_message_field_size(2, inner);
+    size_t inner = wire_kv_size(&plain),
+           size = wire_message_field_size(RANGE_ANSWER_FIELD_KVS, inner);
     TRY(buf_reserve(&self->kvs, size));
-    wire_put_kv(wire_put_prefix(self->kvs.data + self->kvs.len, 2, inner), &plain);
+    wire_put_kv(wire_put_prefix(self->kvs.data + self->kvs.len, RANGE_ANSWER_FIELD_KVS, inner),
+                &plain);
     self->kvs.len += size;
     return OK;
 }
@@ -100,9 +103,9 @@ static err add_whole(struct range_stream *self, const struct mvcc_view *view)
 {
     struct mvcc_record record;
     TRY(mvcc_range_read(&self->range, view, self->item_seq, &record));
-    size_t size = wire_message_field_size(2, record.blob.len);
+    size_t size = wire_message_field_size(RANGE_ANSWER_FIELD_KVS, record.blob.len);
     TRY(buf_reserve(&self->kvs, size));
-    wire_put_message_field(self->kvs.data + self->kvs.len, 2, record.blob);
+    wire_put_message_field(self->kvs.data + self->kvs.len, RANGE_ANSWER_FIELD_KVS, record.blob);
     self->kvs.len += size;
     return OK;
 }
@@ -143,12 +146,14 @@ static void send_chunk(struct request *request, bool last)
     size_t head_len = 0, tail_len = 0;
     if (last) {
         head_len = (size_t)(wire_put_header_field(head, &self->header) - head);
-        uint8_t *at = wire_put_varint_field(tail, 3, self->range.more);
-        tail_len = (size_t)(wire_put_varint_field(at, 4, self->range.count) - tail);
+        uint8_t *at = wire_put_varint_field(tail, RANGE_ANSWER_FIELD_MORE, self->range.more);
+        tail_len =
+            (size_t)(wire_put_varint_field(at, RANGE_ANSWER_FIELD_COUNT, self->range.count) - tail);
     }
     size_t inner = head_len + self->kvs.len + tail_len;
     struct bytes parts[] = {
-        bytes_of(prefix, (size_t)(wire_put_prefix(prefix, 1, inner) - prefix)),
+        bytes_of(prefix,
+                 (size_t)(wire_put_prefix(prefix, RANGE_STREAM_FIELD_ANSWER, inner) - prefix)),
         bytes_of(head, head_len),
         buf_bytes(&self->kvs),
         bytes_of(tail, tail_len),

@@ -12,7 +12,6 @@
 #include "wire/txn.h"
 
 /* Fields of ResponseOp's oneof. */
-enum { RESPONSE_RANGE = 1, RESPONSE_PUT = 2, RESPONSE_DELETE = 3, RESPONSE_TXN = 4 };
 
 /* One response of the tree. `size` excludes the response's own tag and length. */
 struct txn_part {
@@ -37,8 +36,8 @@ static void plan_range(struct answer *answer, const Etcdserverpb__RangeRequest *
                        struct txn_part *part)
 {
     struct mvcc_range_options options = kv_range_options(answer_request(answer)->front, range);
-    part->field = RESPONSE_RANGE;
-    part->walk = answer_walk(answer, &options, part->op->seq, 2);
+    part->field = OP_ANSWER_FIELD_RANGE;
+    part->walk = answer_walk(answer, &options, part->op->seq, RANGE_ANSWER_FIELD_KVS);
 }
 
 static void plan_previous(struct answer *answer, struct mvcc_span span, uint32_t field,
@@ -57,19 +56,19 @@ static void plan_op(struct answer *answer, const Etcdserverpb__RequestOp *reques
         plan_range(answer, request->request_range, part);
         return;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-        part->field = RESPONSE_PUT;
+        part->field = OP_ANSWER_FIELD_PUT;
         if (request->request_put->prev_kv)
             plan_previous(answer,
-                          mvcc_span_of(bytes_of_field(request->request_put->key), BYTES_NONE), 2,
-                          part);
+                          mvcc_span_of(bytes_of_field(request->request_put->key), BYTES_NONE),
+                          PUT_ANSWER_FIELD_PREV_KV, part);
         return;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
-        part->field = RESPONSE_DELETE;
+        part->field = OP_ANSWER_FIELD_DELETE;
         if (request->request_delete_range->prev_kv && op->deleted)
             plan_previous(answer,
                           mvcc_span_of(bytes_of_field(request->request_delete_range->key),
                                        bytes_of_field(request->request_delete_range->range_end)),
-                          3, part);
+                          DELETE_ANSWER_FIELD_PREV_KVS, part);
         return;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         plan_txn(answer, request->request_txn, op, part);
@@ -88,7 +87,7 @@ static void plan_txn(struct answer *answer, const Etcdserverpb__TxnRequest *txn,
     struct request *request = answer_request(answer);
     Etcdserverpb__RequestOp *const *ops = op->succeeded ? txn->success : txn->failure;
     ret_part->op = op;
-    ret_part->field = RESPONSE_TXN;
+    ret_part->field = OP_ANSWER_FIELD_TXN;
     ret_part->children = ARENA_ARRAY(&request->arena, struct txn_part, op->child_count);
     for (uint32_t i = 0; i < op->child_count; i++)
         plan_op(answer, ops[i], &op->children[i], &ret_part->children[i]);
@@ -98,7 +97,8 @@ static void plan_txn(struct answer *answer, const Etcdserverpb__TxnRequest *txn,
 
 static size_t op_header_size(const struct state_op *op)
 {
-    return wire_message_field_size(1, wire_varint_field_size(3, (uint64_t)op->revision));
+    return wire_message_field_size(
+        ANSWER_FIELD_HEADER, wire_varint_field_size(HEADER_FIELD_REVISION, (uint64_t)op->revision));
 }
 
 static size_t response_op_size(const struct txn_part *part)
@@ -114,15 +114,15 @@ static void part_measure(struct txn_part *part)
     if (part->walk)
         size += part->walk->bytes;
     switch (part->field) {
-    case RESPONSE_RANGE:
+    case OP_ANSWER_FIELD_RANGE:
         CHECK(part->walk);
-        size += wire_varint_field_size(3, part->walk->more) +
-                wire_varint_field_size(4, part->walk->count);
+        size += wire_varint_field_size(RANGE_ANSWER_FIELD_MORE, part->walk->more) +
+                wire_varint_field_size(RANGE_ANSWER_FIELD_COUNT, part->walk->count);
         break;
-    case RESPONSE_DELETE:
-        size += wire_varint_field_size(2, (uint64_t)part->op->deleted);
+    case OP_ANSWER_FIELD_DELETE:
+        size += wire_varint_field_size(DELETE_ANSWER_FIELD_DELETED, (uint64_t)part->op->deleted);
         break;
-    case RESPONSE_TXN:
+    case OP_ANSWER_FIELD_TXN:
         size += txn_body_size(part);
         break;
     default:
@@ -134,10 +134,11 @@ static void part_measure(struct txn_part *part)
 /* `succeeded` and the responses. */
 static size_t txn_body_size(struct txn_part *part)
 {
-    size_t size = wire_varint_field_size(2, part->op->succeeded);
+    size_t size = wire_varint_field_size(TXN_ANSWER_FIELD_SUCCEEDED, part->op->succeeded);
     for (uint32_t i = 0; i < part->op->child_count; i++) {
         part_measure(&part->children[i]);
-        size += wire_message_field_size(3, response_op_size(&part->children[i]));
+        size += wire_message_field_size(TXN_ANSWER_FIELD_RESPONSES,
+                                        response_op_size(&part->children[i]));
     }
     return size;
 }
@@ -155,30 +156,30 @@ static void put_txn_body(struct answer *answer, const struct txn_part *part);
 
 static void put_part(struct answer *answer, const struct txn_part *part)
 {
-    size_t header = wire_varint_field_size(3, (uint64_t)part->op->revision);
-    size_t prefix = wire_prefix_size(3, response_op_size(part)) +
+    size_t header = wire_varint_field_size(HEADER_FIELD_REVISION, (uint64_t)part->op->revision);
+    size_t prefix = wire_prefix_size(TXN_ANSWER_FIELD_RESPONSES, response_op_size(part)) +
                     wire_prefix_size(part->field, part->size) + op_header_size(part->op);
     uint8_t *at = answer_literal(answer, prefix);
-    at = wire_put_prefix(at, 3, response_op_size(part));
+    at = wire_put_prefix(at, TXN_ANSWER_FIELD_RESPONSES, response_op_size(part));
     at = wire_put_prefix(at, part->field, part->size);
-    at = wire_put_prefix(at, 1, header);
-    wire_put_varint_field(at, 3, (uint64_t)part->op->revision);
-    if (part->field == RESPONSE_DELETE)
-        put_varint_field(answer, 2, (uint64_t)part->op->deleted);
+    at = wire_put_prefix(at, ANSWER_FIELD_HEADER, header);
+    wire_put_varint_field(at, HEADER_FIELD_REVISION, (uint64_t)part->op->revision);
+    if (part->field == OP_ANSWER_FIELD_DELETE)
+        put_varint_field(answer, DELETE_ANSWER_FIELD_DELETED, (uint64_t)part->op->deleted);
     if (part->walk)
         answer_splice(answer, part->walk);
-    if (part->field == RESPONSE_RANGE) {
+    if (part->field == OP_ANSWER_FIELD_RANGE) {
         CHECK(part->walk);
-        put_varint_field(answer, 3, part->walk->more);
-        put_varint_field(answer, 4, part->walk->count);
+        put_varint_field(answer, RANGE_ANSWER_FIELD_MORE, part->walk->more);
+        put_varint_field(answer, RANGE_ANSWER_FIELD_COUNT, part->walk->count);
     }
-    if (part->field == RESPONSE_TXN)
+    if (part->field == OP_ANSWER_FIELD_TXN)
         put_txn_body(answer, part);
 }
 
 static void put_txn_body(struct answer *answer, const struct txn_part *part)
 {
-    put_varint_field(answer, 2, part->op->succeeded);
+    put_varint_field(answer, TXN_ANSWER_FIELD_SUCCEEDED, part->op->succeeded);
     for (uint32_t i = 0; i < part->op->child_count; i++)
         put_part(answer, &part->children[i]);
 }

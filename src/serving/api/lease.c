@@ -34,8 +34,8 @@ static void answer_lease(struct request *request, int64_t revision, int64_t id, 
     uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 2 * (1 + VARINT_BYTES_MAX)];
     struct wire_header header = request_header(request, front_view(request->front), revision);
     uint8_t *at = wire_put_header_field(bytes, &header);
-    at = wire_put_varint_field(at, 2, (uint64_t)id);
-    at = wire_put_varint_field(at, 3, (uint64_t)ttl_s);
+    at = wire_put_varint_field(at, GRANT_ANSWER_FIELD_ID, (uint64_t)id);
+    at = wire_put_varint_field(at, GRANT_ANSWER_FIELD_TTL, (uint64_t)ttl_s);
     struct bytes part = bytes_of(bytes, (size_t)(at - bytes));
     request_answer(request, &part, 1);
 }
@@ -130,9 +130,9 @@ static void compose_list(struct answer *answer, void *ctx)
     uint8_t head[WIRE_HEADER_FIELD_BYTES_MAX + 3 * (1 + VARINT_BYTES_MAX)];
     uint8_t *at = wire_put_header_field(head, &self->header);
     /* In a list of leases these are 0, and so left out. */
-    at = wire_put_varint_field(at, 2, (uint64_t)self->lease_id);
-    at = wire_put_varint_field(at, 3, (uint64_t)self->ttl_s);
-    at = wire_put_varint_field(at, 4, (uint64_t)self->granted_s);
+    at = wire_put_varint_field(at, TTL_ANSWER_FIELD_ID, (uint64_t)self->lease_id);
+    at = wire_put_varint_field(at, TTL_ANSWER_FIELD_TTL, (uint64_t)self->ttl_s);
+    at = wire_put_varint_field(at, TTL_ANSWER_FIELD_GRANTED, (uint64_t)self->granted_s);
     size_t len = (size_t)(at - head);
     memcpy(answer_literal(answer, len), head, len);
 }
@@ -165,7 +165,7 @@ static void put_key(struct buf *out, const struct lease_keys *at)
     uint8_t *begin = out->data + out->len;
     uint8_t *room = begin + 2 * VARINT_BYTES_MAX;
     struct bytes key = lease_keys_key(at, room);
-    uint8_t *end = wire_put_prefix(begin, 5, len);
+    uint8_t *end = wire_put_prefix(begin, TTL_ANSWER_FIELD_KEYS, len);
     memmove(end, key.data, key.len);
     out->len += (size_t)(end - begin) + len;
 }
@@ -236,8 +236,9 @@ static void put_status(struct buf *out, int64_t id)
     err e = buf_reserve(out, 2 + 1 + VARINT_BYTES_MAX);
     CHECK(err_ok(e));
     uint8_t *at = out->data + out->len;
-    at = wire_put_prefix(at, 2, wire_varint_field_size(1, (uint64_t)id));
-    at = wire_put_varint_field(at, 1, (uint64_t)id);
+    at = wire_put_prefix(at, LEASES_ANSWER_FIELD_LEASES,
+                         wire_varint_field_size(LEASE_STATUS_FIELD_ID, (uint64_t)id));
+    at = wire_put_varint_field(at, LEASE_STATUS_FIELD_ID, (uint64_t)id);
     out->len = (size_t)(at - out->data);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "front/gateway.h"
+#include "wire/numbers.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -104,8 +105,8 @@ static void send_answer(struct request *request, const struct slot *slot)
     uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 2 * (1 + VARINT_BYTES_MAX)];
     struct wire_header header = request_header(request, front_view(request->front), slot->revision);
     uint8_t *at = wire_put_header_field(bytes, &header);
-    at = wire_put_varint_field(at, 2, (uint64_t)slot->lease_id);
-    at = wire_put_varint_field(at, 3, (uint64_t)slot->ttl_s);
+    at = wire_put_varint_field(at, KEEP_ALIVE_ANSWER_FIELD_ID, (uint64_t)slot->lease_id);
+    at = wire_put_varint_field(at, KEEP_ALIVE_ANSWER_FIELD_TTL, (uint64_t)slot->ttl_s);
     struct bytes part = bytes_of(bytes, (size_t)(at - bytes));
     request_send(request, &part, 1);
 }

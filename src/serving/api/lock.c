@@ -19,9 +19,10 @@ static void answer_locked(struct request *request)
     const struct replica_view *view = front_view(request->front);
     struct wire_header header = request_header(request, view, view->mvcc->revision);
     uint8_t *bytes = arena_alloc_bytes(
-        &request->arena, WIRE_HEADER_FIELD_BYTES_MAX + wire_bytes_field_size(2, self->key.len));
+        &request->arena,
+        WIRE_HEADER_FIELD_BYTES_MAX + wire_bytes_field_size(LOCK_ANSWER_FIELD_KEY, self->key.len));
     uint8_t *at = wire_put_header_field(bytes, &header);
-    at = wire_put_bytes_field(at, 2, self->key);
+    at = wire_put_bytes_field(at, LOCK_ANSWER_FIELD_KEY, self->key);
     struct bytes part = bytes_of(bytes, (size_t)(at - bytes));
     lock_queue_keep_key(request);
     request_answer(request, &part, 1);

@@ -5,6 +5,7 @@
 #include "base/metrics.h"
 #include "etcdserverpb.pb-c.h"
 #include "mvcc/hash_job.h"
+#include "wire/numbers.h"
 
 static struct metric hash_seconds = {.name = "etcd_mvcc_hash_duration_seconds",
                                      .help = "How long a hash of the whole store took.",
@@ -45,10 +46,12 @@ static void hash_answer(struct request *request)
         request_header(request, front_view(request->front), self->job.revision);
     uint8_t bytes[WIRE_HEADER_FIELD_BYTES_MAX + 3 * (1 + VARINT_BYTES_MAX)];
     uint8_t *at = wire_put_header_field(bytes, &header);
-    at = wire_put_varint_field(at, 2, hash->hash);
+    at = wire_put_varint_field(at, self->is_kv ? HASH_KV_FIELD_HASH : HASH_ANSWER_FIELD_HASH,
+                               hash->hash);
     if (self->is_kv) {
-        at = wire_put_varint_field(at, 3, (uint64_t)hash->compact_revision);
-        at = wire_put_varint_field(at, 4, (uint64_t)hash->hash_revision);
+        at = wire_put_varint_field(at, HASH_KV_FIELD_COMPACT_REVISION,
+                                   (uint64_t)hash->compact_revision);
+        at = wire_put_varint_field(at, HASH_KV_FIELD_HASH_REVISION, (uint64_t)hash->hash_revision);
     }
     metric_observe_ns(self->is_kv ? &hash_rev_seconds : &hash_seconds,
                       clock_mono_ns() - request->begin_ns);

@@ -23,6 +23,7 @@
 #include "base/metrics.h"
 #include "io/pace.h"
 #include "state/snapshot.h"
+#include "wire/numbers.h"
 
 #include <semaphore.h>
 #include <stdlib.h>
@@ -218,9 +219,12 @@ static void send_message(struct snapshot_call *self, struct bytes blob)
 {
     uint8_t head[1 + VARINT_BYTES_MAX + 16], tail[16];
     struct bytes version = bytes_str(snapshot_source_version(self->source));
-    uint8_t *at = wire_put_varint_field(head, 2, self->remaining);
-    at = wire_put_prefix(at, 3, blob.len);
-    size_t tail_len = version.len ? (size_t)(wire_put_prefix(tail, 4, version.len) - tail) : 0;
+    uint8_t *at = wire_put_varint_field(head, SNAPSHOT_ANSWER_FIELD_REMAINING, self->remaining);
+    at = wire_put_prefix(at, SNAPSHOT_ANSWER_FIELD_BLOB, blob.len);
+    size_t tail_len =
+        version.len
+            ? (size_t)(wire_put_prefix(tail, SNAPSHOT_ANSWER_FIELD_VERSION, version.len) - tail)
+            : 0;
     struct bytes parts[] = {bytes_of(head, (size_t)(at - head)), blob, bytes_of(tail, tail_len),
                             version};
     request_send(self->request, parts, 4);

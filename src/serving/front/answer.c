@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/prefetch.h"
 #include "mvcc/store.h"
+#include "wire/numbers.h"
 
 #include <stdlib.h>
 #include <sys/param.h>
@@ -153,7 +154,7 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
         struct wire_kv plain = answer_strip(&kv), rest = plain;
         rest.key = BYTES_NONE;
         end = wire_put_prefix(frame, walk->field, wire_kv_size(&plain));
-        end = wire_put_prefix(end, 1, kv.key.len);
+        end = wire_put_prefix(end, KV_FIELD_KEY, kv.key.len);
         runs[1] = kv.key;
         runs[2] = bytes_of(numbers, (size_t)(wire_put_kv(numbers, &rest) - numbers));
     } else {

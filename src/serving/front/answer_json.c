@@ -17,6 +17,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "wire/binary.h"
 #include "wire/json.h"
+#include "wire/numbers.h"
 
 #include <stdlib.h>
 
@@ -29,7 +30,7 @@
 #define COUNTED_BYTES_MAX ((size_t)64 << 20)
 
 /* mvccpb.KeyValue{key: "\xff"}, and as JSON. */
-static const uint8_t mark_kv[] = {0x0a, 1, 0xff};
+static const uint8_t mark_kv[] = {KV_FIELD_KEY << 3 | WIRE_BYTES, 1, 0xff};
 #define MARK_TEXT "{\"key\":\"/w==\"}"
 
 struct answer_json {

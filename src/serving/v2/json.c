@@ -5,14 +5,13 @@
 #include "base/units.h"
 #include "state/ids.h"
 #include "wire/json.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <stdio.h>
 #include <time.h>
 
 /* ── Events as they are stored ──────────────────────────────────────────────────────────────── */
-
-enum { FIELD_ACTION = 1, FIELD_PATH, FIELD_NODE, FIELD_BEFORE, FIELD_HAS_VALUE, FIELD_REFRESH };
 
 struct bytes v2_event_encode(struct arena *arena, const struct v2_event *event)
 {
@@ -23,46 +22,47 @@ struct bytes v2_event_encode(struct arena *arena, const struct v2_event *event)
     was.created = v2_node_created(&was);
     was.own_created = false;
     struct bytes before = event->has_before ? v2_node_encode(arena, &was) : BYTES_NONE;
-    size_t size = wire_varint_field_size(FIELD_ACTION, event->action) +
-                  wire_bytes_field_size(FIELD_PATH, event->path.len) +
-                  wire_message_field_size(FIELD_NODE, node.len) +
-                  (event->has_before ? wire_message_field_size(FIELD_BEFORE, before.len) : 0) +
-                  wire_varint_field_size(FIELD_HAS_VALUE, event->has_value) +
-                  wire_varint_field_size(FIELD_REFRESH, event->refresh);
+    size_t size =
+        wire_varint_field_size(V2_EVENT_FIELD_ACTION, event->action) +
+        wire_bytes_field_size(V2_EVENT_FIELD_PATH, event->path.len) +
+        wire_message_field_size(V2_EVENT_FIELD_NODE, node.len) +
+        (event->has_before ? wire_message_field_size(V2_EVENT_FIELD_BEFORE, before.len) : 0) +
+        wire_varint_field_size(V2_EVENT_FIELD_HAS_VALUE, event->has_value) +
+        wire_varint_field_size(V2_EVENT_FIELD_REFRESH, event->refresh);
     uint8_t *bytes = arena_alloc_bytes(arena, size);
-    uint8_t *at = wire_put_varint_field(bytes, FIELD_ACTION, event->action);
-    at = wire_put_bytes_field(at, FIELD_PATH, event->path);
-    at = wire_put_message_field(at, FIELD_NODE, node);
+    uint8_t *at = wire_put_varint_field(bytes, V2_EVENT_FIELD_ACTION, event->action);
+    at = wire_put_bytes_field(at, V2_EVENT_FIELD_PATH, event->path);
+    at = wire_put_message_field(at, V2_EVENT_FIELD_NODE, node);
     if (event->has_before)
-        at = wire_put_message_field(at, FIELD_BEFORE, before);
-    at = wire_put_varint_field(at, FIELD_HAS_VALUE, event->has_value);
-    (void)wire_put_varint_field(at, FIELD_REFRESH, event->refresh);
+        at = wire_put_message_field(at, V2_EVENT_FIELD_BEFORE, before);
+    at = wire_put_varint_field(at, V2_EVENT_FIELD_HAS_VALUE, event->has_value);
+    (void)wire_put_varint_field(at, V2_EVENT_FIELD_REFRESH, event->refresh);
     return bytes_of(bytes, size);
 }
 
 static err event_field(struct v2_event *event, const struct wire_field *field)
 {
-    bool is_bytes = field->number >= FIELD_PATH && field->number <= FIELD_BEFORE;
+    bool is_bytes = field->number >= V2_EVENT_FIELD_PATH && field->number <= V2_EVENT_FIELD_BEFORE;
     if (field->type != (is_bytes ? WIRE_BYTES : WIRE_VARINT))
         return ERR_SYNTAX;
     switch (field->number) {
-    case FIELD_ACTION:
+    case V2_EVENT_FIELD_ACTION:
         if (field->value >= V2_ACTION_COUNT)
             return ERR_SYNTAX;
         event->action = (enum v2_action)field->value;
         return OK;
-    case FIELD_PATH:
+    case V2_EVENT_FIELD_PATH:
         event->path = field->bytes;
         return OK;
-    case FIELD_NODE:
+    case V2_EVENT_FIELD_NODE:
         return v2_node_decode(field->bytes, &event->node);
-    case FIELD_BEFORE:
+    case V2_EVENT_FIELD_BEFORE:
         event->has_before = true;
         return v2_node_decode(field->bytes, &event->before);
-    case FIELD_HAS_VALUE:
+    case V2_EVENT_FIELD_HAS_VALUE:
         event->has_value = field->value != 0;
         return OK;
-    case FIELD_REFRESH:
+    case V2_EVENT_FIELD_REFRESH:
         event->refresh = field->value != 0;
         return OK;
     default:

@@ -14,9 +14,8 @@
 
 #include "base/clock.h"
 #include "mvcc/view.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
-
-enum { FIELD_DIR = 1, FIELD_CREATED, FIELD_EXPIRATION, FIELD_VALUE, FIELD_MODIFIED };
 
 #define PREFIX BYTES_LIT("\0v2/")
 
@@ -58,17 +57,17 @@ bool v2_path_of(struct arena *arena, struct bytes key, struct bytes *ret_path)
 struct bytes v2_node_encode(struct arena *arena, const struct v2_node *node)
 {
     uint64_t created = node->own_created ? 0 : (uint64_t)node->created;
-    size_t size = wire_varint_field_size(FIELD_DIR, node->dir) +
-                  wire_varint_field_size(FIELD_CREATED, created) +
-                  wire_varint_field_size(FIELD_EXPIRATION, (uint64_t)node->expiration_ns) +
-                  wire_bytes_field_size(FIELD_VALUE, node->value.len) +
-                  wire_varint_field_size(FIELD_MODIFIED, (uint64_t)node->modified);
+    size_t size = wire_varint_field_size(V2_NODE_FIELD_DIR, node->dir) +
+                  wire_varint_field_size(V2_NODE_FIELD_CREATED, created) +
+                  wire_varint_field_size(V2_NODE_FIELD_EXPIRATION, (uint64_t)node->expiration_ns) +
+                  wire_bytes_field_size(V2_NODE_FIELD_VALUE, node->value.len) +
+                  wire_varint_field_size(V2_NODE_FIELD_MODIFIED, (uint64_t)node->modified);
     uint8_t *bytes = arena_alloc_bytes(arena, size);
-    uint8_t *at = wire_put_varint_field(bytes, FIELD_DIR, node->dir);
-    at = wire_put_varint_field(at, FIELD_CREATED, created);
-    at = wire_put_varint_field(at, FIELD_EXPIRATION, (uint64_t)node->expiration_ns);
-    at = wire_put_bytes_field(at, FIELD_VALUE, node->value);
-    (void)wire_put_varint_field(at, FIELD_MODIFIED, (uint64_t)node->modified);
+    uint8_t *at = wire_put_varint_field(bytes, V2_NODE_FIELD_DIR, node->dir);
+    at = wire_put_varint_field(at, V2_NODE_FIELD_CREATED, created);
+    at = wire_put_varint_field(at, V2_NODE_FIELD_EXPIRATION, (uint64_t)node->expiration_ns);
+    at = wire_put_bytes_field(at, V2_NODE_FIELD_VALUE, node->value);
+    (void)wire_put_varint_field(at, V2_NODE_FIELD_MODIFIED, (uint64_t)node->modified);
     return bytes_of(bytes, size);
 }
 
@@ -78,23 +77,23 @@ err v2_node_decode(struct bytes stored, struct v2_node *ret_node)
     struct wire_field_iter iter = wire_field_iter_of(stored);
     struct wire_field field;
     while (wire_field_iter_next(&iter, &field)) {
-        if (field.type != (field.number == FIELD_VALUE ? WIRE_BYTES : WIRE_VARINT))
+        if (field.type != (field.number == V2_NODE_FIELD_VALUE ? WIRE_BYTES : WIRE_VARINT))
             return ERR_SYNTAX;
         switch (field.number) {
-        case FIELD_DIR:
+        case V2_NODE_FIELD_DIR:
             node.dir = field.value != 0;
             break;
-        case FIELD_CREATED:
+        case V2_NODE_FIELD_CREATED:
             node.created = (int64_t)field.value;
             node.own_created = false;
             break;
-        case FIELD_EXPIRATION:
+        case V2_NODE_FIELD_EXPIRATION:
             node.expiration_ns = (int64_t)field.value;
             break;
-        case FIELD_VALUE:
+        case V2_NODE_FIELD_VALUE:
             node.value = field.bytes;
             break;
-        case FIELD_MODIFIED:
+        case V2_NODE_FIELD_MODIFIED:
             node.modified = (int64_t)field.value;
             break;
         default:

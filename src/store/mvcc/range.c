@@ -15,6 +15,7 @@
 #include "index/index_head.h"
 #include "index/index_tree.h"
 #include "mvcc/range_sort.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <stdlib.h>
@@ -334,27 +335,26 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
 /* ── Runs of keys ─────────────────────────────────────────────────────────────────────────────── */
 
 /* Fields of mvccpb.KeyValue. */
-enum { KV_KEY = 1, KV_CREATE, KV_MOD, KV_VERSION, KV_LEASE = 6 };
 
 static size_t kv_size(size_t key_bytes, const struct mvcc_head *head)
 {
-    return wire_message_field_size(KV_KEY, key_bytes) +
-           wire_varint_field_size(KV_CREATE, (uint64_t)head->create) +
-           wire_varint_field_size(KV_MOD, (uint64_t)head->main) +
-           wire_varint_field_size(KV_VERSION, (uint64_t)head->version) +
-           wire_varint_field_size(KV_LEASE, (uint64_t)head->lease);
+    return wire_message_field_size(KV_FIELD_KEY, key_bytes) +
+           wire_varint_field_size(KV_FIELD_CREATE_REVISION, (uint64_t)head->create) +
+           wire_varint_field_size(KV_FIELD_MOD_REVISION, (uint64_t)head->main) +
+           wire_varint_field_size(KV_FIELD_VERSION, (uint64_t)head->version) +
+           wire_varint_field_size(KV_FIELD_LEASE, (uint64_t)head->lease);
 }
 
 static void kv_put(uint8_t *at, const struct tree_node *leaf, unsigned slot,
                    const struct mvcc_head *head)
 {
     size_t key_bytes = tree_key_bytes(leaf, slot);
-    at = wire_put_prefix(at, KV_KEY, key_bytes);
+    at = wire_put_prefix(at, KV_FIELD_KEY, key_bytes);
     tree_key_write(leaf, slot, at);
-    at = wire_put_varint_field(at + key_bytes, KV_CREATE, (uint64_t)head->create);
-    at = wire_put_varint_field(at, KV_MOD, (uint64_t)head->main);
-    at = wire_put_varint_field(at, KV_VERSION, (uint64_t)head->version);
-    wire_put_varint_field(at, KV_LEASE, (uint64_t)head->lease);
+    at = wire_put_varint_field(at + key_bytes, KV_FIELD_CREATE_REVISION, (uint64_t)head->create);
+    at = wire_put_varint_field(at, KV_FIELD_MOD_REVISION, (uint64_t)head->main);
+    at = wire_put_varint_field(at, KV_FIELD_VERSION, (uint64_t)head->version);
+    wire_put_varint_field(at, KV_FIELD_LEASE, (uint64_t)head->lease);
 }
 
 /* How many keys after the last item are in its leaf, in the span and below the limit. */

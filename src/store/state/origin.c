@@ -8,14 +8,13 @@
 #include "state/history.h"
 #include "state/ids.h"
 #include "state/snapshot_load.h"
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 #include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <sys/param.h>
-
-#define USER_FIELD_ROLES 3 /* of authpb.User */
 
 struct digesting {
     const struct bolt_file *file;

@@ -10,19 +10,6 @@
 #include "wire/numbers.h"
 #include "wire/splice.h"
 
-enum {
-    HEADER_ID = 1,
-    HEADER_USERNAME = 2,
-    HEADER_AUTH_REVISION = 3,
-    WRITE_KEY = 1, /* of PutRequest and DeleteRangeRequest */
-    REVOKE_ID = 1,
-    ALARM_ACTION = 1,
-    ALARM_MEMBER = 2,
-    ALARM_TYPE = 3,
-    TXN_COMPARE = 1,
-    COMPARE_KEY = 3,
-};
-
 enum request_form request_form_of(struct cluster_version cluster,
                                   const struct cluster_version *heard, size_t heard_count)
 {
@@ -156,10 +143,10 @@ bool request_is_quota_alarm(struct bytes request)
 bool request_raises_no_space(struct bytes request, uint64_t member_id)
 {
     struct bytes alarm = wire_field_find(request, ENTRY_FIELD_ALARM, WIRE_BYTES).bytes;
-    return wire_field_find(alarm, ALARM_ACTION, WIRE_VARINT).value ==
+    return wire_field_find(alarm, ALARM_FIELD_ACTION, WIRE_VARINT).value ==
                ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE &&
-           wire_field_find(alarm, ALARM_MEMBER, WIRE_VARINT).value == member_id &&
-           wire_field_find(alarm, ALARM_TYPE, WIRE_VARINT).value == ALARM_NOSPACE;
+           wire_field_find(alarm, ALARM_FIELD_MEMBER_ID, WIRE_VARINT).value == member_id &&
+           wire_field_find(alarm, ALARM_FIELD_TYPE, WIRE_VARINT).value == ALARM_NOSPACE;
 }
 
 struct bytes request_lease_revoke(struct arena *arena, uint64_t request_id, int64_t lease_id,
@@ -223,12 +210,12 @@ static uint64_t leading_number(struct bytes message, uint32_t number)
 
 uint64_t request_header_id(struct bytes data)
 {
-    return leading_number(first_field(data, ENTRY_FIELD_HEADER), HEADER_ID);
+    return leading_number(first_field(data, ENTRY_FIELD_HEADER), ENTRY_HEADER_FIELD_ID);
 }
 
 int64_t request_revoked_lease(struct bytes data)
 {
-    return (int64_t)leading_number(first_field(data, ENTRY_FIELD_LEASE_REVOKE), REVOKE_ID);
+    return (int64_t)leading_number(first_field(data, ENTRY_FIELD_LEASE_REVOKE), REVOKE_FIELD_ID);
 }
 
 struct bytes request_first_key(struct bytes data)
@@ -237,10 +224,12 @@ struct bytes request_first_key(struct bytes data)
     struct wire_field body;
     if (!wire_field_iter_next(&iter, &body) || body.type != WIRE_BYTES)
         return BYTES_NONE;
-    if (body.number == ENTRY_FIELD_PUT || body.number == ENTRY_FIELD_DELETE_RANGE)
-        return first_field(body.bytes, WRITE_KEY);
+    if (body.number == ENTRY_FIELD_PUT)
+        return first_field(body.bytes, PUT_FIELD_KEY);
+    if (body.number == ENTRY_FIELD_DELETE_RANGE)
+        return first_field(body.bytes, DELETE_FIELD_KEY);
     if (body.number == ENTRY_FIELD_TXN)
-        return first_field(first_field(body.bytes, TXN_COMPARE), COMPARE_KEY);
+        return first_field(first_field(body.bytes, TXN_FIELD_COMPARE), COMPARE_FIELD_KEY);
     return BYTES_NONE;
 }
 
@@ -268,9 +257,9 @@ err state_request_canonical(unsigned field, struct bytes raw, struct arena *aren
 
 static size_t header_size(uint64_t request_id, struct bytes username, uint64_t auth_revision)
 {
-    return wire_varint_field_size(HEADER_ID, request_id) +
-           wire_bytes_field_size(HEADER_USERNAME, username.len) +
-           wire_varint_field_size(HEADER_AUTH_REVISION, auth_revision);
+    return wire_varint_field_size(ENTRY_HEADER_FIELD_ID, request_id) +
+           wire_bytes_field_size(ENTRY_HEADER_FIELD_USERNAME, username.len) +
+           wire_varint_field_size(ENTRY_HEADER_FIELD_AUTH_REVISION, auth_revision);
 }
 
 size_t state_request_size(unsigned field, size_t body_len, uint64_t request_id,
@@ -288,9 +277,9 @@ void state_request_write(uint8_t *out, unsigned field, struct bytes body, uint64
     if (field < ENTRY_FIELD_HEADER)
         at = wire_put_message_field(at, field, body);
     at = wire_put_prefix(at, ENTRY_FIELD_HEADER, header_size(request_id, username, auth_revision));
-    at = wire_put_varint_field(at, HEADER_ID, request_id);
-    at = wire_put_bytes_field(at, HEADER_USERNAME, username);
-    at = wire_put_varint_field(at, HEADER_AUTH_REVISION, auth_revision);
+    at = wire_put_varint_field(at, ENTRY_HEADER_FIELD_ID, request_id);
+    at = wire_put_bytes_field(at, ENTRY_HEADER_FIELD_USERNAME, username);
+    at = wire_put_varint_field(at, ENTRY_HEADER_FIELD_AUTH_REVISION, auth_revision);
     if (field > ENTRY_FIELD_HEADER)
         at = wire_put_message_field(at, field, body);
     CHECK((size_t)(at - out) ==

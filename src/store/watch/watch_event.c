@@ -1,41 +1,42 @@
 #include "watch/watch_event.h"
 #include "base/bug.h"
 
+#include "wire/numbers.h"
 #include "wire/splice.h"
 
 /* Fields of mvccpb.Event, of KeyValue, and of WatchResponse. */
-enum { EVENT_TYPE = 1, EVENT_KV = 2, EVENT_PREV_KV = 3, KV_MOD_REVISION = 3, RESPONSE_EVENTS = 11 };
 
 /* A tombstone's stored bytes hold the key alone. */
 static size_t kv_extra(const struct watch_event *self)
 {
-    return self->is_delete ? wire_varint_field_size(KV_MOD_REVISION, (uint64_t)self->revision) : 0;
+    return self->is_delete ? wire_varint_field_size(KV_FIELD_MOD_REVISION, (uint64_t)self->revision)
+                           : 0;
 }
 
 static size_t event_inner(const struct watch_event *self, size_t kv_bytes, size_t before_bytes)
 {
-    size_t before = before_bytes ? wire_message_field_size(EVENT_PREV_KV, before_bytes) : 0;
-    return wire_varint_field_size(EVENT_TYPE, self->is_delete) +
-           wire_message_field_size(EVENT_KV, kv_bytes + kv_extra(self)) + before;
+    size_t before = before_bytes ? wire_message_field_size(EVENT_FIELD_PREV_KV, before_bytes) : 0;
+    return wire_varint_field_size(EVENT_FIELD_TYPE, self->is_delete) +
+           wire_message_field_size(EVENT_FIELD_KV, kv_bytes + kv_extra(self)) + before;
 }
 
 size_t watch_event_size(const struct watch_event *self, size_t kv_bytes, size_t before_bytes)
 {
-    return wire_message_field_size(RESPONSE_EVENTS, event_inner(self, kv_bytes, before_bytes));
+    return wire_message_field_size(WATCH_FIELD_EVENTS, event_inner(self, kv_bytes, before_bytes));
 }
 
 static uint8_t *put_head(const struct watch_event *self, uint8_t *at)
 {
-    at = wire_put_prefix(at, RESPONSE_EVENTS, event_inner(self, self->kv.len, self->before.len));
-    at = wire_put_varint_field(at, EVENT_TYPE, self->is_delete);
-    return wire_put_prefix(at, EVENT_KV, self->kv.len + kv_extra(self));
+    at = wire_put_prefix(at, WATCH_FIELD_EVENTS, event_inner(self, self->kv.len, self->before.len));
+    at = wire_put_varint_field(at, EVENT_FIELD_TYPE, self->is_delete);
+    return wire_put_prefix(at, EVENT_FIELD_KV, self->kv.len + kv_extra(self));
 }
 
 static uint8_t *put_mid(const struct watch_event *self, uint8_t *at)
 {
     if (self->is_delete)
-        at = wire_put_varint_field(at, KV_MOD_REVISION, (uint64_t)self->revision);
-    return self->before.len ? wire_put_prefix(at, EVENT_PREV_KV, self->before.len) : at;
+        at = wire_put_varint_field(at, KV_FIELD_MOD_REVISION, (uint64_t)self->revision);
+    return self->before.len ? wire_put_prefix(at, EVENT_FIELD_PREV_KV, self->before.len) : at;
 }
 
 void watch_event_split(const struct watch_event *self, struct watch_event_parts *ret_parts)

@@ -7,6 +7,7 @@
 #include "revlog/revision_key.h"
 #include "state/snapshot.h"
 #include "state/v2_tree.h"
+#include "wire/numbers.h"
 
 #include <openssl/evp.h>
 #include <stdlib.h>
@@ -60,8 +61,8 @@ static err put_leases(struct writing *self)
         uint64_t id = self->lease_ids[i];
         const struct archive_lease *lease = map_get(&self->image->leases, id);
         uint8_t key[8], value[2 * (1 + VARINT_BYTES_MAX)];
-        uint8_t *end = wire_put_varint_field(value, 1, id);
-        end = wire_put_varint_field(end, 2,
+        uint8_t *end = wire_put_varint_field(value, STORED_LEASE_FIELD_ID, id);
+        end = wire_put_varint_field(end, STORED_LEASE_FIELD_TTL,
                                     (uint64_t)(lease->ttl_s ? lease->ttl_s : self->unknown_ttl_s));
         bytes_put_be64(key, id);
         TRY(put(self, bytes_of(key, sizeof(key)), bytes_of(value, (size_t)(end - value))));
