@@ -308,8 +308,7 @@ static bool may_be_of_clone(struct replica *self, const struct history *theirs)
     return histories_are_related(&self->history.known, theirs) || replays_our_log(self, theirs);
 }
 
-/* True if the caller has our present term, which a lone member begins anew at each start.
- * Model: fence.pml. */
+/* True if the caller has our present term, which a lone member begins anew at each start. */
 static bool was_cloned_in_this_run(const struct own_history *own, const struct history *theirs)
 {
     if (!own->known.start_count)
@@ -320,7 +319,7 @@ static bool was_cloned_in_this_run(const struct own_history *own, const struct h
 }
 
 /* A clone that was not forced keeps our ID, too. But an older copy is called as soon as it starts,
- * by a working cluster that holds all that the copy has started with. Model: fence.pml. */
+ * by a working cluster that holds all that the copy has started with. */
 static bool is_older_copy_of(struct replica *self, const struct history *theirs)
 {
     struct history at_start = self->history.known;
@@ -336,8 +335,7 @@ static bool is_older_copy_of(struct replica *self, const struct history *theirs)
 
 /* Its cluster would never get the writes that an older copy acknowledges. An original that has been
  * idle since it was cloned looks the same, so the member is not marked as lost, and keeps its data.
- * The fence is stored, because after a restart the member would lead before its peers call.
- * Model: fence.pml. */
+ * The fence is stored, because after a restart the member would lead before its peers call. */
 static void fence(struct replica *self)
 {
     self->history.known.is_fenced = true;
@@ -351,7 +349,7 @@ bool replica_is_fenced(const struct replica *self)
     return self->history.known.is_fenced;
 }
 
-/* theirs is NULL if the call is a leader's raft message. */
+/* theirs is NULL if the call is a leader's raft message. Tried by stranger_test.c. */
 static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
                                            const struct history *theirs)
 {

@@ -211,6 +211,8 @@ err world_try(struct world *w, unsigned at)
         .start = {.hard_state = hard_state,
                   .conf = d->frame.conf,
                   .applied_index = applied,
+                  .history = n->history,
+                  .began_empty = n->began_empty,
                   .skip_until = d->frame.index,
                   .applied_term = d->frame.term,
                   .snapshot_index = d->released,

@@ -71,6 +71,8 @@ struct node {
     struct replica_withdrawal last_proposal;
     bool without_fast_failover, without_pre_vote; /* from its next start */
     enum learner_role role;                       /* likewise */
+    bool began_empty;                             /* likewise */
+    struct history history;                       /* likewise; the world itself stores none */
     bool probes;                                  /* at the end of this step */
     uint64_t probed_history_id;                   /* what its last probe has carried */
     struct disk disk;
