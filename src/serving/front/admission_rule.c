@@ -1,5 +1,7 @@
 #include "front/admission_rule.h"
 
+#include "base/bug.h"
+
 #include <sys/param.h>
 
 /* One small request may pass the bound on bytes for each so many bytes of that bound. */
@@ -23,7 +25,8 @@ static bool has_bytes(const struct bounds *bounds, const struct admission_loads 
 static bool is_small_enough(const struct bounds *bounds, const struct admission_loads *loads,
                             size_t message_bytes)
 {
-    bool small_are_many = loads->small_bytes >= bounds->small_requests.max_bytes;
+    bool small_are_many =
+        loads->small_bytes >= bounds->small_requests.max_bytes && !BUG(credit_by_age);
     return message_bytes <= (small_are_many ? TINY_MESSAGE_BYTES : SMALL_MESSAGE_BYTES) &&
            loads->item_bytes / BOUND_ITEM_BYTES < bounds->requests.max_bytes / SMALL_SHARE_BYTES;
 }
