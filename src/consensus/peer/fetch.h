@@ -25,7 +25,7 @@ enum peer_fetch_what {
 struct peer_fetch_result {
     uint64_t cluster_id;          /* members: of X-Etcd-Cluster-ID */
     struct origin origin;         /* members: of who answered */
-    uint64_t token_digest;        /* members: likewise; 0: not said, as by etcd and up to 0.6.1 */
+    uint64_t token_digest;        /* members: likewise; 0: not said, as by etcd */
     const struct member *members; /* ascending id */
     size_t member_count;
     uint64_t applied_index;         /* members: as of which entry; 0: not said, as etcd does not */

@@ -2,15 +2,14 @@
  * a revision of users does not show who is right. A low one may come from skipped entries, and a
  * high one from entries that etcd 3.3 has applied twice.
  *
- * The first release of Coracle skipped the entries of the Auth service, and serves every client.
- * Its version number does not tell it apart, so members report on themselves when they are probed:
+ * Members report on themselves when they are probed:
  *
- *  1. Authentication is not enabled while a report shows that release, or other users and roles.
+ *  1. Authentication is not enabled while a report cannot be read, or shows other users and roles.
  *     Silence prevents nothing: installers ask once, and a refusal leaves the cluster open.
  *  2. A member is behind another if it has applied as much, and has a lower revision or has not
  *     enabled authentication. It tells the operator.
  *  3. A member is incomplete if it is behind a majority of the voters. It then refuses calls about
- *     users. Leaders of releases up to 0.3.0 replace the store of a member that reports this.
+ *     users.
  *  4. A member that has missed the enabling is incomplete and serves nobody. That takes the word of
  *     a majority too, unless the member lacks even the user root.
  *
@@ -35,7 +34,7 @@ struct replica_config;
 
 enum auth_peer_kind {
     AUTH_PEER_ETCD,
-    AUTH_PEER_UNCHECKING, /* Coracle without authentication */
+    AUTH_PEER_UNCHECKING, /* Coracle, without a report that can be read */
     AUTH_PEER_REPORTING,
 };
 

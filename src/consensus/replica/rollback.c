@@ -87,8 +87,6 @@ bool rollback_compare_ends(struct replica *self, uint64_t id, const struct histo
     struct rollback *rollback = &self->rollback;
     uint64_t term = raft_term(self->raft);
     struct entry_digest end = theirs->newest;
-    if (!end.index) /* an earlier release */
-        end = (struct entry_digest){.index = theirs->index, .term = theirs->term};
     if (end.term != term || end.index <= raft_last_index(self->raft) || BUG(rollback_leads_on))
         return false;
     if (raft_role(self->raft) == RAFT_LEADER) {

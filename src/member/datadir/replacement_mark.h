@@ -20,7 +20,7 @@
 
 enum replacement_step {
     /* The member was rolled back. It catches up if its log is intact, and then removes the mark.
-     * Releases up to 0.3.0 do not start with it, and also write it in place of the next. */
+     * Releases up to 0.3.0 have also written it in place of the next. */
     REPLACEMENT_DOUBTED,
     REPLACEMENT_LOST,    /* the old ID must not run again; its files may still be in place */
     REPLACEMENT_CLEARED, /* they are gone; the cluster may have removed the old ID */
