@@ -73,12 +73,12 @@ static bool separates_by_semicolons(struct bytes form, struct bytes query)
 static struct bytes before_semicolon(struct bytes all, struct bytes *ret_rest)
 {
     bool is_value = begins_with_field(all, "value") || begins_with_field(all, "prevValue");
-    for (size_t len = 0; len < all.len; len++) {
-        *ret_rest = bytes_skip(all, len + 1);
-        if (all.data[len] == ';' && (!is_value || begins_with_companion(*ret_rest)))
+    for (*ret_rest = all;;) {
+        size_t len = all.len - ret_rest->len;
+        len += before(*ret_rest, ';', ret_rest).len;
+        if (len == all.len || !is_value || begins_with_companion(*ret_rest))
             return bytes_of(all.data, len);
     }
-    return all;
 }
 
 /* name=value&name=value. Fails: ERR_SYNTAX, ERR_LIMIT. */
