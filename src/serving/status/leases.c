@@ -26,18 +26,18 @@ static err put_lease(struct status_reply *reply, int64_t id, uint64_t skip, unsi
     struct buf *out = &reply->out;
     uint64_t count = lease_keys_count(root, id);
     TRY(buf_printf(out, "\"id\":\"%" PRId64 "\",\"count\":%" PRIu64 ",\"keys\":[", id, count));
-    uint8_t start[LEASE_KEY_BYTES];
-    bytes_put_be64(start, (uint64_t)id);
-    uint64_t first = mvcc_root_rank(root, bytes_of(start, sizeof(start)));
+    struct lease_keys keys;
+    lease_keys_seek_number(&keys, root, id, skip);
     size_t copied_bytes = 0;
-    for (uint64_t i = skip; i < count && i - skip < max && copied_bytes < STATUS_COPIED_BYTES_MAX;
-         i++) {
-        struct mvcc_cursor at;
-        mvcc_cursor_seek_rank(&at, root, first + i);
-        struct bytes key = bytes_skip(mvcc_cursor_copy_key(&at, &reply->cursor), LEASE_KEY_BYTES);
+    for (unsigned i = 0;
+         lease_keys_valid(&keys) && i < max && copied_bytes < STATUS_COPIED_BYTES_MAX;
+         i++, lease_keys_next(&keys)) {
+        buf_clear(&reply->cursor);
+        TRY(buf_reserve(&reply->cursor, LEASE_KEY_BYTES + lease_keys_bytes(&keys)));
+        struct bytes key = lease_keys_key(&keys, reply->cursor.data);
         copied_bytes += key.len;
         budget_spend(budget, key.len / STATUS_KEY_BYTES_MAX);
-        TRY(status_put_key(out, i > skip ? ",{" : "{", key));
+        TRY(status_put_key(out, i ? ",{" : "{", key));
         TRY(buf_printf(out, "}"));
     }
     return buf_printf(out, "]");

@@ -54,6 +54,9 @@ struct lease_keys {
 /* At the lease's first key that is >= from (BYTES_NONE: at its first). root: as the view has it. */
 void lease_keys_seek(struct lease_keys *self, const struct tree_node *root, int64_t id,
                      struct bytes from);
+/* At the lease's key with this number, from 0. O(log n). */
+void lease_keys_seek_number(struct lease_keys *self, const struct tree_node *root, int64_t id,
+                            uint64_t number);
 bool lease_keys_valid(const struct lease_keys *self);
 void lease_keys_next(struct lease_keys *self);
 size_t lease_keys_bytes(const struct lease_keys *self);

@@ -214,6 +214,14 @@ void lease_keys_seek(struct lease_keys *self, const struct tree_node *root, int6
     mvcc_cursor_seek(&self->at, root, buf_bytes(&key));
 }
 
+void lease_keys_seek_number(struct lease_keys *self, const struct tree_node *root, int64_t id,
+                            uint64_t number)
+{
+    uint64_t first = mvcc_root_rank(root, id_key(self->prefix, id));
+    mvcc_cursor_seek_rank(&self->at, root,
+                          number < UINT64_MAX - first ? first + number : UINT64_MAX);
+}
+
 bool lease_keys_valid(const struct lease_keys *self)
 {
     uint8_t room[LEASE_KEY_BYTES];

@@ -41,9 +41,10 @@ const PAGES = new Map(Object.entries({
 
 let report = null; // the newest; null while nobody is signed in
 let reportedAt = 0;
-let current = null; // the open view: {id, closer, parts, hasLoaded}
+let current = null; // the open view: {id, closer, parts, firstUpdate, hasLoaded}
 let verdict = null;
 let isPaused = false;
+let isStale = false; // the newest poll has failed
 let user; // whom the page last showed as signed in; undefined if anybody may be next
 let isFormKept = false; // only a person closes the form
 let turn = 0; // of the polls; only the newest counts
@@ -89,12 +90,14 @@ function openView() {
 
 // The browser would restore the scroll position before there is anything to scroll.
 async function updateView() {
-  const view = current, isFirst = !view.hasBegun;
-  view.hasBegun = true;
-  await Promise.all(view.parts.map(part => part.update(report)));
+  const view = current, update = Promise.all(view.parts.map(part => part.update(report)));
+  view.firstUpdate ??= update;
+  await update;
   if (view !== current) return;
-  if (isFirst) scrollTo(0, history.state?.scroll ?? 0);
-  view.hasLoaded ||= isFirst;
+  if (update === view.firstUpdate) {
+    scrollTo(0, history.state?.scroll ?? 0);
+    view.hasLoaded = true;
+  }
   drawAge();
 }
 
@@ -122,7 +125,7 @@ function drawAge() {
   if (!current) return;
   const shown = current.parts.filter(part => part.askedAt !== undefined && part.kind !== TIMELESS);
   const oldest = Math.min(reportedAt, ...shown.map(part => part.askedAt)), age = Date.now() - oldest;
-  const isLive = age < LIVE_MS && !isPaused && !$("view").classList.contains("stale") && !shown.some(part => part.kind === COSTLY);
+  const isLive = age < LIVE_MS && !isPaused && !isStale && !shown.some(part => part.kind === COSTLY);
   const text = isLive ? "Live" : `As of ${clock(oldest)}, ${ago(age)}`;
   show($("age"), hasLeader(report) ? state(isLive ? "good" : "warn", text) : state("bad", "No leader: may be out of date"));
 }
@@ -188,8 +191,9 @@ async function refresh() {
   const own = ++turn, askedAt = Date.now();
   const answer = await fetchReport().catch(error => error);
   if (own !== turn) return;
-  $("view").classList.toggle("stale", answer instanceof Error);
-  if (!(answer instanceof Error)) {
+  isStale = answer instanceof Error;
+  $("view").classList.toggle("stale", isStale);
+  if (!isStale) {
     take(answer, askedAt);
   } else if (answer.status === 401) {
     endLogin(answer.hasLeader);
