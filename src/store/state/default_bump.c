@@ -9,6 +9,13 @@ bool revision_has_fallen(struct revision_span earlier, struct revision_span late
     return later.last < earlier.last;
 }
 
+bool revision_jump_may_hide_fall(int64_t earlier, struct revision_span later)
+{
+    bool follows_by_default_bump =
+        later.first - DEFAULT_BUMP <= earlier && later.last - DEFAULT_BUMP >= earlier;
+    return later.first - BUMP_JUMP_MIN >= earlier && !follows_by_default_bump;
+}
+
 uint64_t default_bump_passing(int64_t snapshot_revision, int64_t replaced_revision)
 {
     /* After an earlier restore, the distance is close to whole bumps, so those are no border. */

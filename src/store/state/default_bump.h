@@ -1,5 +1,5 @@
-/* The bump that a restore adds to the revision unless it is told otherwise, and how the archive
- * sees through it. It takes a falling revision as a sign of lost data, and the bump would hide
+/* The bump that a restore adds to the revision unless it is told otherwise, and how the backups
+ * see through it. They take a falling revision as a sign of lost data, and the bump would hide
  * that.
  *
  * Thread: any.  Owns: nothing. */
@@ -8,7 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define DEFAULT_BUMP INT64_C(1000000000)
+#define DEFAULT_BUMP  INT64_C(1000000000)
+#define BUMP_JUMP_MIN (DEFAULT_BUMP / 10) /* smaller bumps are the operator's own */
 /* Several restores may lie between two timelines. A jump to the clock's revision is far larger. */
 #define DEFAULT_BUMPS_MAX 10
 
@@ -20,6 +21,9 @@ struct revision_span {
 /* Whether `later` ends below `earlier`, or would if restores had not added their default bumps.
  * That needs `later` to begin whole bumps above a revision of `earlier`. */
 bool revision_has_fallen(struct revision_span earlier, struct revision_span later);
+/* For one who knows only the last revision from before: whether `later` begins with a jump that may
+ * hide a fall. later.first may be too low, but by less than BUMP_JUMP_MIN. */
+bool revision_jump_may_hide_fall(int64_t earlier, struct revision_span later);
 /* A bump that takes a snapshot's revision at least one default bump beyond the replaced one. It is
  * rounded, so that hosts agree on it although their data differs a little. */
 uint64_t default_bump_passing(int64_t snapshot_revision, int64_t replaced_revision);

@@ -29,7 +29,6 @@
 #define UNFINISHED_AGE_S DAY_S
 #define ELECTION_WAIT_MS 5000
 #define ELECTION_POLL_US 250000
-#define JUMP_MIN         (DEFAULT_BUMP / 10) /* smaller bumps are the operator's own */
 #define DAY              "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]"
 
 struct file {
@@ -402,7 +401,7 @@ static void note_if_reached(void *search, const struct snapshot_change *change)
 {
     struct search *self = search;
     self->is_found |=
-        change->revision >= self->revision && change->revision - self->revision < JUMP_MIN;
+        change->revision >= self->revision && change->revision - self->revision < BUMP_JUMP_MIN;
 }
 
 /* Whether the snapshot shows that its history has reached the revision before any further jump. */
@@ -420,13 +419,10 @@ static bool has_reached(const struct nightly *self, const char *path, int64_t re
 bool nightly_has_fallen(const struct nightly *self, int64_t earlier_revision,
                         const struct nightly_snapshot *saved, const char *path)
 {
-    if (saved->revision < earlier_revision)
-        return true;
-    if (saved->log_revision - JUMP_MIN < earlier_revision)
-        return false;
-    bool follows_by_default_bump = saved->log_revision - DEFAULT_BUMP <= earlier_revision &&
-                                   saved->revision - DEFAULT_BUMP >= earlier_revision;
-    return !follows_by_default_bump && !has_reached(self, path, earlier_revision);
+    const struct revision_span later = {saved->log_revision, saved->revision};
+    return saved->revision < earlier_revision ||
+           (revision_jump_may_hide_fall(earlier_revision, later) &&
+            !has_reached(self, path, earlier_revision));
 }
 
 /* A cluster that has lost its data still gives valid snapshots. If the revision went back, the last
