@@ -276,19 +276,24 @@ bool mvcc_index_find(const struct mvcc_index *self, struct bytes key, struct mvc
     return mvcc_root_find(self->tree.root, key, ret_head);
 }
 
-void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc_head *head,
-                    uint64_t floor_seq)
+/* Returns NULL, or the key's place if it is there already. */
+static uint64_t *index_add(struct mvcc_index *self, struct bytes key, const struct mvcc_head *head)
 {
-    CHECK(key.len <= MVCC_KEY_BYTES_MAX && head->seq < UINT64_C(1) << 48);
-    uint64_t *place = index_place(self, key);
-    bool dead = !mvcc_head_is_live(head);
     struct head_wide wide;
-    if (!place) {
+    head_fill(&wide, head, 0);
+    uint64_t word = head_make(self, &wide, !mvcc_head_is_live(head));
+    uint64_t *place = tree_add(&self->tree, key, word);
+    if (place)
+        index_free_word(self, word);
+    else
         self->long_key_bytes += long_bytes(key);
-        head_fill(&wide, head, 0);
-        tree_set(&self->tree, key, head_make(self, &wide, dead));
-        return;
-    }
+    return place;
+}
+
+static void index_update(struct mvcc_index *self, uint64_t *place, struct bytes key,
+                         const struct mvcc_head *head, uint64_t floor_seq)
+{
+    struct head_wide wide;
     uint64_t before = *place;
     struct mvcc_head old;
     head_decode(before, &old);
@@ -300,12 +305,38 @@ void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc
     head_fill(&wide, head, rung ? 0 : steps);
     ladder_follow(self, key, before & HEAD_WIDE ? word_head(before) : NULL, floor_seq,
                   rung ? head->seq : 0, &wide);
-    uint64_t word = head_make(self, &wide, dead);
+    uint64_t word = head_make(self, &wide, !mvcc_head_is_live(head));
     if ((before & TREE_DEAD) == (word & TREE_DEAD))
         tree_swing(place, word);
     else
         tree_set(&self->tree, key, word);
     head_retire(self, before);
+}
+
+void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc_head *head,
+                    uint64_t floor_seq)
+{
+    CHECK(key.len <= MVCC_KEY_BYTES_MAX && head->seq < UINT64_C(1) << 48);
+    uint64_t *place = index_place(self, key);
+    if (place)
+        index_update(self, place, key, head, floor_seq);
+    else
+        (void)index_add(self, key, head);
+}
+
+struct mvcc_head mvcc_index_exchange(struct mvcc_index *self, struct bytes key,
+                                     const struct mvcc_head *head)
+{
+    CHECK(key.len <= MVCC_KEY_BYTES_MAX && head->seq < UINT64_C(1) << 48);
+    struct mvcc_head old = {0};
+    uint64_t *place = index_add(self, key, head);
+    if (place) {
+        head_decode(*place, &old);
+        old.rungs = NULL;
+        old.rung_count = 0;
+        index_update(self, place, key, head, 0);
+    }
+    return old;
 }
 
 bool mvcc_index_remove(struct mvcc_index *self, struct bytes key)

@@ -73,6 +73,10 @@ bool mvcc_index_find(const struct mvcc_index *self, struct bytes key, struct mvc
  * key: at most MVCC_KEY_BYTES_MAX (CHECK). */
 void mvcc_index_put(struct mvcc_index *self, struct bytes key, const struct mvcc_head *head,
                     uint64_t floor_seq);
+/* For an import: a find and a put without a floor, in one descent. Returns the head that it has
+ * replaced, without its ladder, or zeros for a new key. */
+struct mvcc_head mvcc_index_exchange(struct mvcc_index *self, struct bytes key,
+                                     const struct mvcc_head *head);
 /* Deletes `count` live keys from this rank on (mvcc_root_rank), in O(log n). Their tombstones have
  * consecutive seqs from `first` on, in key order.
  * Returns the root from just before. Any thread may read these keys and their heads' seqs and sizes

@@ -80,11 +80,12 @@ unsigned tree_lower(const struct tree_node *node, unsigned from, struct bytes ke
     const uint64_t *heads = tree_heads(node);
     unsigned low = from;
     unsigned n = node->count - from;
+    /* Arithmetic, because the compiler makes a branch of a condition, and no branch here can be
+     * predicted. */
     while (n > 0) {
-        unsigned half = n / 2;
-        bool right = heads[low + half] < head;
-        low = right ? low + half + 1 : low;
-        n = right ? n - half - 1 : half;
+        unsigned half = (n + 1) / 2;
+        low += half & -(unsigned)(heads[low + half - 1] < head);
+        n -= half;
     }
     /* Equal heads are few where the prefix is stripped, but a hostile client can make 64 of them.
      */

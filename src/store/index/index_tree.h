@@ -103,6 +103,9 @@ static inline void tree_swing(uint64_t *place, uint64_t word)
 }
 /* Sets a key's word on a path of private nodes; the key may be new. */
 void tree_set(struct tree *self, struct bytes key, uint64_t word);
+/* The same for a new key, and returns NULL. If the key is there, its word stays, and the result is
+ * its place, with no marker above it. */
+uint64_t *tree_add(struct tree *self, struct bytes key, uint64_t word);
 /* False if the key was not there. */
 bool tree_remove(struct tree *self, struct bytes key);
 /* Removes key and the keys after it in the same leaf, max at most. Returns how many; 0 if key was

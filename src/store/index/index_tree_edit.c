@@ -3,6 +3,7 @@
 #include "index/index_tree.h"
 
 #include "base/check.h"
+#include "base/prefetch.h"
 
 struct tree_path {
     struct tree_node *node[TREE_DEPTH_MAX];
@@ -14,6 +15,8 @@ struct tree_path {
  * full node (so that the next birth does not split them again). */
 #define TREE_SPARSE     (TREE_WIDTH / 4)
 #define TREE_JOINED_MAX (TREE_WIDTH * 3 / 4)
+/* An insertion moves all arrays of a leaf. */
+#define TREE_LEAF_FETCH_BYTES (sizeof(struct tree_node) + TREE_WIDTH * 20)
 
 /* A node leaves the root being built. */
 static void tree_dispose(struct tree *self, struct tree_node *node)
@@ -301,7 +304,10 @@ static void tree_descend(struct tree *self, struct tree_path *path, struct bytes
         CHECK(depth < TREE_DEPTH_MAX - 1);
         path->node[depth] = node;
         path->slot[depth] = tree_child_slot(node, key);
+        bool is_above_leaf = node->level == 1;
         node = tree_child(node, path->slot[depth]);
+        if (is_above_leaf)
+            prefetch_bytes(node, TREE_LEAF_FETCH_BYTES);
         if (node->is_marker)
             node = marker_push_down(self, path, depth + 1, node);
     }
@@ -326,29 +332,43 @@ static void tree_own_above(struct tree *self, struct tree_path *path, int64_t de
     }
 }
 
-void tree_set(struct tree *self, struct bytes key, uint64_t word)
+/* As tree_add. If the key is there, the path leads to it. */
+static uint64_t *tree_add_along(struct tree *self, struct tree_path *path, struct bytes key,
+                                uint64_t word)
 {
     struct tree_entry entry = {key, word, 0};
-    int64_t live = !(word & TREE_DEAD);
     if (!self->root) {
         self->root = tree_build(self, 0, &entry, 1);
-        return;
+        return NULL;
     }
-    struct tree_path path;
     bool equal;
-    tree_descend(self, &path, key, &equal);
-    unsigned slot = path.slot[path.leaf];
-    if (equal) {
-        uint64_t before = tree_words(path.node[path.leaf])[slot];
-        tree_own_above(self, &path, live - !(before & TREE_DEAD));
-        struct tree_node *leaf = tree_own(self, &path, path.leaf, 0, 0);
-        leaf->dead += (uint32_t)(word & TREE_DEAD) - (uint32_t)(before & TREE_DEAD);
-        tree_words(leaf)[slot] = word;
+    tree_descend(self, path, key, &equal);
+    unsigned slot = path->slot[path->leaf];
+    if (equal)
+        return tree_words(path->node[path->leaf]) + slot;
+    tree_own_above(self, path, !(word & TREE_DEAD));
+    tree_insert(self, path, path->leaf, slot, &entry);
+    tree_split(self, path, path->leaf, slot);
+    return NULL;
+}
+
+uint64_t *tree_add(struct tree *self, struct bytes key, uint64_t word)
+{
+    struct tree_path path;
+    return tree_add_along(self, &path, key, word);
+}
+
+void tree_set(struct tree *self, struct bytes key, uint64_t word)
+{
+    struct tree_path path;
+    const uint64_t *place = tree_add_along(self, &path, key, word);
+    if (!place)
         return;
-    }
-    tree_own_above(self, &path, live);
-    tree_insert(self, &path, path.leaf, slot, &entry);
-    tree_split(self, &path, path.leaf, slot);
+    uint64_t before = *place;
+    tree_own_above(self, &path, (int64_t)(before & TREE_DEAD) - (int64_t)(word & TREE_DEAD));
+    struct tree_node *leaf = tree_own(self, &path, path.leaf, 0, 0);
+    leaf->dead += (uint32_t)(word & TREE_DEAD) - (uint32_t)(before & TREE_DEAD);
+    tree_words(leaf)[path.slot[path.leaf]] = word;
 }
 
 /* ── Removal ────────────────────────────────────────────────────────────────────────────────── */

@@ -42,8 +42,7 @@ err mvcc_import_head(const struct mvcc_import *change, struct bytes *ret_key,
     return OK;
 }
 
-err mvcc_store_import_record(struct mvcc_store *self, const struct mvcc_import *change,
-                             uint64_t prev, bool birth)
+static err check_next(const struct mvcc_store *self, const struct mvcc_import *change)
 {
     CHECK(!self->open && !self->in_txn);
     if (change->main <= 0 || change->sub > UINT32_MAX || change->blob.len > MVCC_BLOB_BYTES_MAX ||
@@ -52,6 +51,13 @@ err mvcc_store_import_record(struct mvcc_store *self, const struct mvcc_import *
     if (change->main < self->revision ||
         (change->main == self->revision && self->seq > 0 && change->sub < self->txn_changes))
         return ERR_CORRUPT;
+    return OK;
+}
+
+err mvcc_store_import_record(struct mvcc_store *self, const struct mvcc_import *change,
+                             uint64_t prev, bool birth)
+{
+    TRY(check_next(self, change));
     struct mvcc_record record = record_of(change);
     record.prev = prev;
     record.birth = birth;
@@ -64,17 +70,16 @@ err mvcc_store_import_record(struct mvcc_store *self, const struct mvcc_import *
 err mvcc_store_import(struct mvcc_store *self, const struct mvcc_import *change)
 {
     struct bytes key;
-    struct mvcc_head head, before = {0};
+    struct mvcc_head head;
     if (!mvcc_import_has_key(change))
         return mvcc_store_import_record(self, change, 0, false);
     TRY(mvcc_import_head(change, &key, &head));
-    (void)mvcc_index_find(self->index, key, &before);
-    TRY(mvcc_store_import_record(self, change, before.seq,
-                                 mvcc_import_is_birth(&head, mvcc_head_is_live(&before))));
-    head.seq = self->seq;
-    mvcc_index_put(self->index, key, &head, 0);
+    TRY(check_next(self, change)); /* a refused change must leave the index as it is */
+    head.seq = self->seq + 1;
+    const struct mvcc_head before = mvcc_index_exchange(self->index, key, &head);
     store_count_head(self, &before, &head);
-    return OK;
+    return mvcc_store_import_record(self, change, before.seq,
+                                    mvcc_import_is_birth(&head, mvcc_head_is_live(&before)));
 }
 
 err mvcc_store_import_bucket(struct mvcc_store *self, enum mvcc_bucket bucket, struct bytes key,
