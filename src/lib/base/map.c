@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CAP_MIN 16
+#define CAP_MIN    16
+#define GROW_AHEAD 32 /* slots */
 
 /* The table's address salts the hash: a client that picks its own keys (lease IDs) cannot aim
  * at one run of slots. */
@@ -35,8 +36,12 @@ static void map_grow(struct map *self)
     self->cap = old.cap ? old.cap * 2 : CAP_MIN;
     self->slots = calloc(self->cap, sizeof(*self->slots));
     CHECK(self->slots);
-    MAP_FOREACH (slot, &old)
-        *map_find(self, slot->key) = *slot;
+    for (size_t i = 0; i < old.cap; i++) {
+        if (i + GROW_AHEAD < old.cap)
+            map_prefetch(self, old.slots[i + GROW_AHEAD].key);
+        if (old.slots[i].value)
+            *map_find(self, old.slots[i].key) = old.slots[i];
+    }
     free(old.slots);
 }
 
@@ -54,6 +59,12 @@ void map_done(struct map *self)
 void *map_get(const struct map *self, uint64_t key)
 {
     return self->cap ? map_find(self, key)->value : NULL;
+}
+
+void map_prefetch(const struct map *self, uint64_t key)
+{
+    if (self->cap)
+        __builtin_prefetch(&self->slots[map_home(self, key)]);
 }
 
 void *map_put(struct map *self, uint64_t key, void *value)

@@ -22,6 +22,8 @@ void map_init(struct map *self);
 void map_done(struct map *self);
 /* NULL where absent. */
 void *map_get(const struct map *self, uint64_t key);
+/* Makes a later call with this key cheaper, in a map that exceeds the processor's cache. */
+void map_prefetch(const struct map *self, uint64_t key);
 /* value != NULL; returns what it replaced or NULL. */
 void *map_put(struct map *self, uint64_t key, void *value);
 /* Returns what was there or NULL. */

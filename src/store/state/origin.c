@@ -16,29 +16,56 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#define WAITING_HASHES 16
+#define BATCH_BYTES    8192
+
 struct digesting {
     const struct bolt_file *file;
     EVP_MD_CTX *sha;
+    uint8_t batch[BATCH_BYTES]; /* a call for each short item would cost as much as its hash */
+    size_t batch_bytes;
     int64_t compact_revision; /* 0: none */
-    struct map newest;        /* a key's hash -> its newest change up to the compact revision */
+    /* The changes up to the compact revision have numbers, from 0. */
+    uint64_t noted_count, put_count;
+    struct map newest;                /* a key's hash -> its newest change's number + 1 */
+    uint64_t waiting[WAITING_HASHES]; /* of the last ones noted, while their slots are fetched */
+    struct buf omitted;               /* a bit for each number */
     bool auth_enabled;
     uint64_t auth_revision;
 };
 
 /* ── The digest ─────────────────────────────────────────────────────────────────────────────── */
 
+static void flush(struct digesting *self)
+{
+    CHECK(EVP_DigestUpdate(self->sha, self->batch, self->batch_bytes));
+    self->batch_bytes = 0;
+}
+
+static void put(struct digesting *self, struct bytes what)
+{
+    if (what.len > BATCH_BYTES - self->batch_bytes)
+        flush(self);
+    if (what.len > BATCH_BYTES) {
+        CHECK(EVP_DigestUpdate(self->sha, what.data, what.len));
+    } else if (what.len) {
+        memcpy(self->batch + self->batch_bytes, what.data, what.len);
+        self->batch_bytes += what.len;
+    }
+}
+
 static void put_number(struct digesting *self, uint64_t number)
 {
     uint8_t bytes[8];
     bytes_put_be64(bytes, number);
-    CHECK(EVP_DigestUpdate(self->sha, bytes, sizeof(bytes)));
+    put(self, bytes_of(bytes, sizeof(bytes)));
 }
 
 /* With its kind and length, so that no two sequences of items give the same bytes. */
 static void put_item(struct digesting *self, char kind, struct bytes item)
 {
     put_number(self, (uint64_t)kind << 56 | item.len);
-    CHECK(EVP_DigestUpdate(self->sha, item.data, item.len));
+    put(self, item);
 }
 
 static struct digesting digesting_begin(const struct bolt_file *file)
@@ -55,6 +82,7 @@ static uint64_t digesting_end(struct digesting *self)
     put_number(self, (uint64_t)self->compact_revision);
     put_number(self, self->auth_enabled);
     put_number(self, self->auth_revision);
+    flush(self);
     CHECK(EVP_DigestFinal_ex(self->sha, sum, NULL));
     return bytes_get_be64(sum);
 }
@@ -63,6 +91,7 @@ static void digesting_done(struct digesting *self)
 {
     EVP_MD_CTX_free(self->sha);
     map_done(&self->newest);
+    buf_done(&self->omitted);
 }
 
 /* ── Buckets ────────────────────────────────────────────────────────────────────────────────── */
@@ -85,7 +114,21 @@ static err walk(struct digesting *self, enum mvcc_bucket bucket,
     }
 }
 
-/* A change is known by the address of its revision in the file. */
+static void omit(struct digesting *self, uint64_t number)
+{
+    self->omitted.data[number / 8] |= (uint8_t)(1u << number % 8);
+}
+
+static void make_newest(struct digesting *self, uint64_t number)
+{
+    uintptr_t older = (uintptr_t)map_put(&self->newest, self->waiting[number % WAITING_HASHES],
+                                         (void *)(uintptr_t)(number + 1));
+    if (older)
+        omit(self, older - 1);
+}
+
+/* Up to the compact revision only each key's newest put counts: members differ in what else they
+ * have dropped yet. The change that bumps a revision has no key. */
 static err note_change(struct digesting *self, struct bytes key, struct bytes value)
 {
     struct revision_key at;
@@ -95,21 +138,36 @@ static err note_change(struct digesting *self, struct bytes key, struct bytes va
     if (at.main > self->compact_revision)
         return OK;
     TRY(mvcc_kv_decode(value, &kv));
-    (void)map_put(&self->newest, bolt_fnv(kv.key), (void *)(uintptr_t)key.data);
+    uint64_t number = self->noted_count++, hash = bolt_fnv(kv.key);
+    if (number % 8 == 0)
+        TRY(buf_append(&self->omitted, BYTES_LIT("\0")));
+    if (at.tombstone || kv.key.len == 0)
+        omit(self, number);
+    if (number >= WAITING_HASHES)
+        make_newest(self, number - WAITING_HASHES);
+    self->waiting[number % WAITING_HASHES] = hash;
+    map_prefetch(&self->newest, hash);
     return OK;
 }
 
-/* Up to the compact revision only each key's newest put counts: members differ in what else they
- * have dropped yet. The change that bumps a revision has no key. */
+static err note_changes(struct digesting *self)
+{
+    TRY(walk(self, MVCC_BUCKET_KEY, note_change));
+    for (uint64_t left = MIN(self->noted_count, WAITING_HASHES); left > 0; left--)
+        make_newest(self, self->noted_count - left);
+    return OK;
+}
+
 static err put_change(struct digesting *self, struct bytes key, struct bytes value)
 {
     struct revision_key at;
     if (!revision_key_read(key, &at))
         return ERR_CORRUPT;
     if (at.main <= self->compact_revision) {
-        struct mvcc_kv kv;
-        TRY(mvcc_kv_decode(value, &kv));
-        if (at.tombstone || kv.key.len == 0 || map_get(&self->newest, bolt_fnv(kv.key)) != key.data)
+        uint64_t number = self->put_count++;
+        if (number >= self->noted_count) /* of revision 0, which no store holds */
+            return mvcc_kv_decode(value, &(struct mvcc_kv){0});
+        if (self->omitted.data[number / 8] >> number % 8 & 1)
             return OK;
     }
     put_item(self, 'c', key);
@@ -190,7 +248,7 @@ err origin_of_file(const struct bolt_file *file, uint64_t bump_revision, struct 
     AUTO(digesting_done) struct digesting self = digesting_begin(file);
     self.compact_revision = MAX(MAX(facts.scheduled, facts.finished), 0);
     if (self.compact_revision)
-        TRY(walk(&self, MVCC_BUCKET_KEY, note_change));
+        TRY(note_changes(&self));
     TRY(walk(&self, MVCC_BUCKET_KEY, put_change));
     TRY(walk(&self, MVCC_BUCKET_LEASE, put_lease));
     TRY(walk(&self, MVCC_BUCKET_ALARM, put_alarm));

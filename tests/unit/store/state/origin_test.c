@@ -5,6 +5,8 @@
 #include "state/history.h"
 #include "state/origin.h"
 
+#define CHANGES_MAX 600
+
 /* A change of a key of one letter; value 0 is a deletion, and key 0 the change of a bump. */
 struct change {
     int64_t revision;
@@ -12,7 +14,7 @@ struct change {
 };
 
 struct contents {
-    struct change changes[8];
+    struct change changes[CHANGES_MAX];
     int64_t compacted;
     const char *bucket, *key, *value; /* one more entry, of a bucket before "key" or "lease" */
 };
@@ -133,6 +135,11 @@ static void the_digest_never_changes(void **unused)
     char text[ORIGIN_TEXT_BYTES];
     assert_string_equal(origin_format(origin_of(history, 0), text), "6-48d4440ec2b79dad");
     assert_string_equal(origin_format(origin_empty(), text), "1-ed8b7b2c2c6bae3a");
+    struct contents longer = {.compacted = CHANGES_MAX / 2};
+    for (int i = 0; i < CHANGES_MAX - 1; i++)
+        longer.changes[i] = (struct change){i + 2, (char)('0' + i * i % 71), (char)(i % 5)};
+    assert_string_equal(origin_format(origin_of(longer, 0), text), "258-1fafcd4f166c9043");
+    assert_string_equal(origin_format(origin_of(longer, 9), text), "261-45492de87c55941c");
 }
 
 static void what_is_unknown_differs_from_nothing(void **unused)
