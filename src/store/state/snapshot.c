@@ -56,7 +56,7 @@ struct snapshot_source {
     uint64_t expected_bytes;
     uint64_t streamed; /* records */
     bool omits_bumps;
-    EVP_MD_CTX *digest;
+    EVP_MD_CTX *digest; /* NULL: it is no backup */
     uint8_t sum[SNAPSHOT_DIGEST_BYTES];
 };
 
@@ -191,8 +191,10 @@ err snapshot_source_new(const struct snapshot_moment *moment, struct mvcc_pins *
             copy_bucket(self, moment->view, buckets[i]);
     }
     bolt_writer_init(&self->writer, NULL);
-    self->digest = EVP_MD_CTX_new();
-    CHECK(self->digest && EVP_DigestInit_ex(self->digest, EVP_sha256(), NULL));
+    if (moment->is_backup) {
+        self->digest = EVP_MD_CTX_new();
+        CHECK(self->digest && EVP_DigestInit_ex(self->digest, EVP_sha256(), NULL));
+    }
     if (e.code)
         snapshot_source_free(self);
     else
@@ -351,11 +353,12 @@ err snapshot_source_read(struct snapshot_source *self, const struct mvcc_view *v
     mvcc_dump_enter(&self->dump, view);
     while (*budget > 0 && out->len < enough && !end)
         TRY(pass_step(self, view, budget, &end));
-    CHECK(EVP_DigestUpdate(self->digest, out->data + before, out->len - before));
-    if (end) {
+    if (self->digest)
+        CHECK(EVP_DigestUpdate(self->digest, out->data + before, out->len - before));
+    if (self->digest && end)
         CHECK(EVP_DigestFinal_ex(self->digest, self->sum, NULL));
+    if (end)
         self->pass = SNAPSHOT_END;
-    }
     *ret_end = end;
     return OK;
 }
@@ -418,7 +421,7 @@ uint64_t snapshot_source_bytes(const struct snapshot_source *self)
 void snapshot_source_digest(const struct snapshot_source *self,
                             uint8_t ret_digest[SNAPSHOT_DIGEST_BYTES])
 {
-    CHECK(self->pass == SNAPSHOT_END);
+    CHECK(self->pass == SNAPSHOT_END && self->digest);
     memcpy(ret_digest, self->sum, sizeof(self->sum));
 }
 

@@ -58,7 +58,7 @@ MUST err snapshot_source_read(struct snapshot_source *self, const struct mvcc_vi
 MUST err snapshot_source_stream(struct snapshot_source *self, const struct mvcc_view *view,
                                 uint64_t now_ms, unsigned *budget, size_t enough, struct buf *out,
                                 bool *ret_end);
-/* Of all bytes, once they were read. */
+/* Of all bytes of a backup, once they were read. */
 void snapshot_source_digest(const struct snapshot_source *self,
                             uint8_t ret_digest[SNAPSHOT_DIGEST_BYTES]);
 /* Of the storage, "3.7.0"; "" where none is stored. Lives as long as the source. */
