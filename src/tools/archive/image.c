@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #define ARENA_BLOCK_BYTES 1024
+#define BATCH_CHANGES     32
 
 void archive_image_init(struct archive_image *self, int64_t goal)
 {
@@ -118,9 +119,8 @@ static struct archive_entry *entry_add(struct archive_image *self,
 
 /* Returns the key's version before the change. */
 static int64_t apply(struct archive_image *self, const struct archive_change *change,
-                     const struct mvcc_kv *kv, bool copies)
+                     const struct mvcc_kv *kv, uint64_t hash, bool copies)
 {
-    uint64_t hash = bolt_fnv(kv->key);
     if (!change->deleted && kv->lease)
         lease_of(self, kv->lease)->keys++;
     int64_t version = key_remove(self, kv->key, hash);
@@ -143,21 +143,52 @@ int64_t archive_image_last_change(const struct archive_image *self)
 
 /* ── The base ───────────────────────────────────────────────────────────────────────────────── */
 
-static err take_stored_change(struct archive_image *self, struct bytes key, struct bytes value)
-{
+struct stored_change {
+    struct archive_change change;
     struct mvcc_kv kv;
+    uint64_t hash;
+};
+
+static err read_stored_change(struct bolt_cursor *from, struct stored_change *ret_change,
+                              bool *ret_found)
+{
+    struct bytes key, value;
     struct revision_key at;
+    TRY(bolt_cursor_next(from, &key, &value, ret_found, NULL));
+    if (!*ret_found)
+        return OK;
     if (!revision_key_read(key, &at))
         return ERR_CORRUPT;
-    TRY(mvcc_kv_decode(value, &kv));
-    const struct archive_change change = {at.main, at.sub, at.tombstone, value};
-    self->base_revision = change.revision;
-    if (kv.key.len) /* the change with which a restore bumps the revision has no key */
-        (void)apply(self, &change, &kv, false);
+    TRY(mvcc_kv_decode(value, &ret_change->kv));
+    ret_change->change = (struct archive_change){at.main, at.sub, at.tombstone, value};
+    ret_change->hash = bolt_fnv(ret_change->kv.key);
     return OK;
 }
 
-static err take_stored_lease(struct archive_image *self, struct bytes key, struct bytes value)
+/* In batches, so that the waits for their slots in the map overlap. */
+static err take_stored_changes(struct archive_image *self)
+{
+    struct bolt_cursor from;
+    if (bolt_cursor_open(&from, &self->base, BYTES_LIT("key"), NULL).code)
+        return ERR_CORRUPT;
+    for (bool found = true; found;) {
+        struct stored_change batch[BATCH_CHANGES], *end = batch;
+        for (; end < batch + BATCH_CHANGES; end++) {
+            TRY(read_stored_change(&from, end, &found));
+            if (!found)
+                break;
+            map_prefetch(&self->keys, end->hash);
+        }
+        for (const struct stored_change *at = batch; at < end; at++) {
+            self->base_revision = at->change.revision;
+            if (at->kv.key.len) /* the change with which a restore bumps the revision has no key */
+                (void)apply(self, &at->change, &at->kv, at->hash, false);
+        }
+    }
+    return OK;
+}
+
+static err take_stored_lease(struct archive_image *self, struct bytes value)
 {
     Leasepb__Lease *lease;
     AUTO(arena_done) struct arena arena;
@@ -168,11 +199,10 @@ static err take_stored_lease(struct archive_image *self, struct bytes key, struc
     return OK;
 }
 
-static err take_bucket(struct archive_image *self, const char *name,
-                       err (*take)(struct archive_image *, struct bytes key, struct bytes value))
+static err take_stored_leases(struct archive_image *self)
 {
     struct bolt_cursor at;
-    if (bolt_cursor_open(&at, &self->base, bytes_str(name), NULL).code)
+    if (bolt_cursor_open(&at, &self->base, BYTES_LIT("lease"), NULL).code)
         return ERR_CORRUPT;
     while (true) {
         struct bytes key, value;
@@ -180,7 +210,7 @@ static err take_bucket(struct archive_image *self, const char *name,
         TRY(bolt_cursor_next(&at, &key, &value, &found, NULL));
         if (!found)
             return OK;
-        TRY(take(self, key, value));
+        TRY(take_stored_lease(self, value));
     }
 }
 
@@ -190,8 +220,8 @@ err archive_image_take_base(struct archive_image *self, struct bytes store)
     TRY(bolt_file_open(&self->base, store, NULL));
     TRY(bolt_file_check(&self->base, NULL));
     TRY(snapshot_facts_read(&self->base, &facts, NULL));
-    TRY(take_bucket(self, "key", take_stored_change));
-    TRY(take_bucket(self, "lease", take_stored_lease));
+    TRY(take_stored_changes(self));
+    TRY(take_stored_leases(self));
     /* A compaction may have removed the last change, if that was a deletion. */
     self->base_revision = MAX(MAX(self->base_revision, 1), MAX(facts.scheduled, facts.finished));
     return OK;
@@ -275,7 +305,7 @@ static void on_change(void *ctx, const struct archive_change *change)
     if (change->revision <= self->base_revision)
         return;
     CHECK(err_ok(mvcc_kv_decode(change->blob, &kv))); /* the parser has read it */
-    int64_t before = apply(self, change, &kv, true);
+    int64_t before = apply(self, change, &kv, bolt_fnv(kv.key), true);
     bool fits = change->deleted ? before > 0 : kv.version > 0 && kv.version - 1 == before;
     if (!fits && !self->misfit_revision)
         self->misfit_revision = change->revision;

@@ -1,23 +1,28 @@
 #include "drill/compare.h"
 
 #include "archive/image.h"
+#include "base/prefetch.h"
 #include "cli/text.h"
 #include "etcdserverpb.pb-c.h"
 #include "offline/snapshot_file.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-#define ATTEMPTS          3 /* an election may come in between */
-#define RETRY_S           2
-#define PAGE_KEYS_MAX     1024
-#define PAGE_BYTES        (1 << 20)
-#define NEW_KEYS_MAX      16 /* in a page, beside the snapshot's; their sizes are unknown */
-#define NAMED_KEYS_MAX    10
-#define ARENA_BLOCK_BYTES 65536
-#define NEWEST_REVISION   0               /* which no compaction removes */
-#define UNBOUNDED         BYTES_LIT("\0") /* as a range's key or end */
+#define ATTEMPTS               3 /* an election may come in between */
+#define RETRY_S                2
+#define PAGE_KEYS_MAX          1024
+#define PAGE_BYTES             (1 << 20)
+#define NEW_KEYS_MAX           16 /* in a page, beside the snapshot's; their sizes are unknown */
+#define NAMED_KEYS_MAX         10
+#define ARENA_BLOCK_BYTES      65536
+#define SORT_BY_PARTS_MIN      16
+#define SORTED_PARTS_BYTES_MAX 256 /* bounds the recursion */
+#define AHEAD_KEYS             8
+#define NEWEST_REVISION        0               /* which no compaction removes */
+#define UNBOUNDED              BYTES_LIT("\0") /* as a range's key or end */
 
 /* Fails also: ERR_COMPACTED. A limit of 0 only counts. */
 static err read_range(struct link *link, struct bytes key, struct bytes end, int64_t revision,
@@ -68,7 +73,8 @@ int drill_reference_read(struct drill_reference *self, const struct ctl_options 
 /* ── The comparison ─────────────────────────────────────────────────────────────────────────── */
 
 struct restored {
-    struct bytes key, blob;
+    uint64_t part; /* of the key, while it is sorted */
+    const struct archive_entry *entry;
 };
 
 struct comparison {
@@ -82,7 +88,55 @@ struct comparison {
 
 static int by_key(const void *a, const void *b)
 {
-    return bytes_compare(((const struct restored *)a)->key, ((const struct restored *)b)->key);
+    const struct restored *left = a, *right = b;
+    return bytes_compare(left->entry->key, right->entry->key);
+}
+
+static int by_part(const void *a, const void *b)
+{
+    const struct restored *left = a, *right = b;
+    return (left->part > right->part) - (left->part < right->part);
+}
+
+/* Eight bytes from `at` on, padded with zeros. */
+static uint64_t part_of(struct bytes key, size_t at)
+{
+    uint8_t part[8] = {0};
+    if (at < key.len)
+        memcpy(part, key.data + at, MIN(key.len - at, sizeof(part)));
+    return bytes_get_be64(part);
+}
+
+/* Of keys whose parts before `at` are equal. The keys lie all over the snapshot, so comparing them
+ * in place would wait for memory each time. */
+static void sort_keys(struct restored *keys, size_t count, size_t at)
+{
+    if (count < SORT_BY_PARTS_MIN || at >= SORTED_PARTS_BYTES_MAX) {
+        qsort(keys, count, sizeof(*keys), by_key);
+        return;
+    }
+    bool is_sorted = true;
+    for (size_t i = 0; i < count; i++) {
+        keys[i].part = part_of(keys[i].entry->key, at);
+        is_sorted &= i == 0 || keys[i - 1].part <= keys[i].part;
+    }
+    if (!is_sorted)
+        qsort(keys, count, sizeof(*keys), by_part);
+    for (size_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && keys[end].part == keys[first].part)
+            end++;
+        sort_keys(keys + first, end - first, at + sizeof(keys->part));
+    }
+}
+
+static struct bytes key_at(const struct comparison *self, size_t i)
+{
+    return self->keys[i].entry->key;
+}
+
+static struct bytes blob_at(const struct comparison *self, size_t i)
+{
+    return self->keys[i].entry->change.blob;
 }
 
 /* A store holds each key as the message that a range sends. */
@@ -91,11 +145,15 @@ static void compare_key(struct comparison *self, const struct wire_kv *kv, struc
     size_t len = wire_kv_size(kv);
     uint8_t *blob = arena_alloc_bytes(arena, len);
     (void)wire_put_kv(blob, kv);
-    while (self->next < self->count && bytes_compare(self->keys[self->next].key, kv->key) < 0)
+    while (self->next < self->count && bytes_compare(key_at(self, self->next), kv->key) < 0)
         self->next++;
+    if (self->next + AHEAD_KEYS + AHEAD_KEYS < self->count) {
+        __builtin_prefetch(&self->keys[self->next + AHEAD_KEYS + AHEAD_KEYS].entry->change.blob);
+        prefetch_start(blob_at(self, self->next + AHEAD_KEYS));
+    }
     if (kv->mod_revision > self->reference->probe.revision)
         return;
-    if (self->next < self->count && bytes_equal(self->keys[self->next].blob, bytes_of(blob, len))) {
+    if (self->next < self->count && bytes_equal(blob_at(self, self->next), bytes_of(blob, len))) {
         self->reference->equal_count++;
     } else if (++self->wrong <= NAMED_KEYS_MAX) {
         (void)fputs("Differs from the cluster: ", stderr);
@@ -108,14 +166,14 @@ static size_t page_end(const struct comparison *self)
 {
     size_t end = self->next, bytes = 0;
     while (end < self->count && end - self->next < PAGE_KEYS_MAX && bytes < PAGE_BYTES)
-        bytes += self->keys[end++].blob.len;
+        bytes += blob_at(self, end++).len;
     return end;
 }
 
 /* Of the snapshot's keys; `key` is the last that was compared. */
 static size_t first_key_after(const struct comparison *self, struct bytes key)
 {
-    bool is_restored = self->next < self->count && bytes_equal(self->keys[self->next].key, key);
+    bool is_restored = self->next < self->count && bytes_equal(key_at(self, self->next), key);
     return self->next + is_restored;
 }
 
@@ -129,7 +187,7 @@ static err compare_pages(struct comparison *self, struct link *link)
         AUTO(arena_done) struct arena arena;
         arena_init(&arena, ARENA_BLOCK_BYTES);
         size_t end = page_end(self);
-        const struct bytes end_key = end < self->count ? self->keys[end].key : UNBOUNDED;
+        const struct bytes end_key = end < self->count ? key_at(self, end) : UNBOUNDED;
         TRY(read_range(link, self->from.len ? buf_bytes(&self->from) : UNBOUNDED, end_key,
                        self->is_compacted ? NEWEST_REVISION : self->reference->probe.revision,
                        end - self->next + NEW_KEYS_MAX, &arena, &page));
@@ -147,7 +205,7 @@ static err compare_pages(struct comparison *self, struct link *link)
             TRY(buf_append(&self->from, kv.key));
             TRY(buf_append(&self->from, BYTES_LIT("\0")));
         } else if (end < self->count) {
-            TRY(buf_append(&self->from, self->keys[end].key));
+            TRY(buf_append(&self->from, key_at(self, end)));
             self->next = end;
         } else {
             return OK;
@@ -180,9 +238,9 @@ static int compare_keys(struct drill_reference *reference, const struct archive_
     LIST_FOREACH (node, &image->entries) {
         const struct archive_entry *entry = LIST_ENTRY(node, struct archive_entry, node);
         if (!entry->change.deleted)
-            self.keys[self.count++] = (struct restored){entry->key, entry->change.blob};
+            self.keys[self.count++] = (struct restored){.entry = entry};
     }
-    qsort(self.keys, self.count, sizeof(*self.keys), by_key);
+    sort_keys(self.keys, self.count, 0);
     int code = compare_with_retries(&self);
     buf_done(&self.from);
     if (!code && (self.wrong || image->key_count != reference->key_count))

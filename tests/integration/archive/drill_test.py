@@ -2,6 +2,7 @@
 
     drill_test.py ETCD ETCD_BACKUP
 """
+import random
 import subprocess
 import sys
 from pathlib import Path
@@ -38,6 +39,21 @@ def large_values_after_small_ones():
         assert large <= ranges < 2 * large, ranges
 
 
+def keys_that_begin_alike():
+    """The drill sorts the keys by a few bytes at a time. A wrong order would show as differences."""
+    archive, pick = Archive(BACKUP), random.Random(1)
+    keys = sorted({b"k" * pick.choice((1, 7, 8, 40, 300)) + bytes(pick.choices(b"\0\0k\xff", k=pick.randrange(12)))
+                   for _ in range(3000)})
+    pick.shuffle(keys)
+    with Cluster(ETCD) as cluster, Client(cluster.members[0]) as client:
+        for first in range(0, len(keys), 100):
+            client.txn(*(rpc.RequestOp(request_put=rpc.PutRequest(key=key)) for key in keys[first:first + 100]))
+        follower = archive.follow(cluster.endpoints(), "--drill-interval=0")
+        follower.wait_revision(client.status().header.revision)
+        follower.stop()
+        assert "%d keys equal" % len(keys) in archive.run("drill", "--endpoints", cluster.endpoints()).stdout
+
+
 def compactions_during_the_restore():
     """The drill waits for the archive, and warns of a foreign file each time that it looks."""
     archive = Archive(BACKUP)
@@ -70,4 +86,4 @@ def compactions_during_the_restore():
 
 
 if __name__ == "__main__":
-    leave(run_cases([large_values_after_small_ones, compactions_during_the_restore]))
+    leave(run_cases([large_values_after_small_ones, keys_that_begin_alike, compactions_during_the_restore]))
