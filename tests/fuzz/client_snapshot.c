@@ -1,5 +1,5 @@
 /* What a server may answer to Maintenance.Snapshot: the input is the DATA of one call, cut into
- * HTTP/2 frames as its first byte says, and read as etcdctl snapshot save reads it. What counts as
+ * HTTP/2 frames as its first byte says, and read as the archiver reads a base. What counts as
  * whole is what a digest over all that came confirms.
  *
  *     byte 0: length of a cut; byte 1: how it ends: grpc-status 0 or 13, an end of the stream

@@ -6,6 +6,7 @@
 #include "snapshot/snapshot_output.h"
 
 #include "base/clock.h"
+#include "base/crc.h"
 #include "base/size.h"
 #include "etcdserverpb.pb-c.h"
 #include "io/background.h"
@@ -26,7 +27,8 @@ struct saving {
     uint64_t offset; /* bytes that are written */
     int64_t revision;
     char version[64];
-    struct snapshot_digest digest;
+    size_t newest_bytes; /* the digest comes as a piece of its own */
+    uint32_t crc;        /* tells whether the disk is to blame for a wrong digest */
     err error;
 };
 
@@ -39,7 +41,8 @@ static void on_piece(void *ctx, const ProtobufCMessage *message)
         return;
     if (self->prepare && !self->offset && blob.len)
         self->prepare(self->ctx, blob.len + piece->remaining_bytes);
-    snapshot_digest_take(&self->digest, blob);
+    self->newest_bytes = blob.len;
+    self->crc = crc32c(self->crc, blob);
     self->error = io_bulk_write(&io_fs_real, &self->output.file, blob, self->offset);
     self->offset += blob.len;
     progress_set(self->offset, self->offset + piece->remaining_bytes);
@@ -77,11 +80,9 @@ static const char *receive(struct saving *self)
 
 static const char *check(struct saving *self)
 {
-    if (!snapshot_digest_is_there(&self->digest))
+    if (!snapshot_digest_ends(self->offset, self->newest_bytes))
         return arena_printf(&self->ctl->arena, "sha256 checksum not found [bytes: %llu]",
                             (unsigned long long)self->offset);
-    if (!snapshot_digest_is_right(&self->digest))
-        return "the snapshot's sha256 does not match what was received";
     return NULL;
 }
 
@@ -101,6 +102,8 @@ static const char *save(struct saving *self)
     TOOL_LOG(LOG_JSON, LOG_INFO, "fetched snapshot", LOG_STR("endpoint", endpoint));
     progress_step("Reading the file back");
     err e = snapshot_output_check(&self->output, self->offset, &self->ctl->arena, &self->revision);
+    if (err_is(e, ERR_MISMATCH) && self->output.read_crc == self->crc)
+        return "the snapshot's sha256 does not match what was received";
     if (err_is(e, ERR_MISMATCH))
         return arena_printf(&self->ctl->arena,
                             "could not save %s: the disk gives back other bytes than were written",
@@ -133,10 +136,9 @@ static int saving_run(struct saving *self)
     if (e.code)
         return ctl_fail(CTL_INTERRUPTED, "could not open %s: %s", self->path,
                         err_is(e, ERR_USAGE) ? "not a plain file" : err_text(e));
-    const char *why = snapshot_digest_init(&self->digest) ? save(self) : "no SHA-256";
+    const char *why = save(self);
     progress_end();
     snapshot_output_done(&self->output);
-    snapshot_digest_done(&self->digest);
     return why ? ctl_fail(CTL_INTERRUPTED, "%s", why) : CTL_OK;
 }
 

@@ -26,9 +26,14 @@ void snapshot_digest_take(struct snapshot_digest *self, struct bytes piece)
     self->bytes += piece.len;
 }
 
+bool snapshot_digest_ends(uint64_t all_bytes, size_t last_piece_bytes)
+{
+    return last_piece_bytes == SNAPSHOT_DIGEST_BYTES && all_bytes % 512 == SNAPSHOT_DIGEST_BYTES;
+}
+
 bool snapshot_digest_is_there(const struct snapshot_digest *self)
 {
-    return self->may_be_last && self->bytes % 512 == sizeof(self->last);
+    return self->may_be_last && snapshot_digest_ends(self->bytes, sizeof(self->last));
 }
 
 bool snapshot_digest_is_right(struct snapshot_digest *self)

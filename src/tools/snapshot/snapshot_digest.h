@@ -20,6 +20,8 @@ struct snapshot_digest {
 bool snapshot_digest_init(struct snapshot_digest *self);
 void snapshot_digest_done(struct snapshot_digest *self);
 void snapshot_digest_take(struct snapshot_digest *self, struct bytes piece);
+/* Whether pieces of these lengths may end with a digest. */
+bool snapshot_digest_ends(uint64_t all_bytes, size_t last_piece_bytes);
 /* Behind the last piece, once: whether that may be a digest, and whether it is that of the rest. */
 bool snapshot_digest_is_there(const struct snapshot_digest *self);
 bool snapshot_digest_is_right(struct snapshot_digest *self);

@@ -1,6 +1,7 @@
 #include "snapshot/snapshot_output.h"
 
 #include "base/check.h"
+#include "base/crc.h"
 #include "base/seed.h"
 #include "io/replace.h"
 #include "offline/files.h"
@@ -106,8 +107,10 @@ static err digest_of(struct snapshot_output *self, uint64_t bytes, struct snapsh
         e = io_read(&io_fs_real, self->file.file, piece, len, at, &got);
         if (err_ok(e) && got != len)
             e = ERR_IO;
-        if (err_ok(e))
+        if (err_ok(e)) {
             snapshot_digest_take(digest, bytes_of(piece, len));
+            self->read_crc = crc32c(self->read_crc, bytes_of(piece, len));
+        }
         (void)io_range(&io_fs_real, self->file.file, IO_RANGE_DROP, at, len).code;
         at += len;
         progress_set(at, bytes);
@@ -123,7 +126,8 @@ err snapshot_output_check(struct snapshot_output *self, uint64_t bytes, struct a
     struct snapshot_file file;
     const char *unused;
     char text[32];
-    CHECK(bytes > SNAPSHOT_DIGEST_BYTES);
+    if (bytes <= SNAPSHOT_DIGEST_BYTES)
+        return ERR_CORRUPT;
     TRY(io_sync(&io_fs_real, self->file.file));
     /* What the page cache holds is what was written, not what arrived. */
     (void)io_range(&io_fs_real, self->file.file, IO_RANGE_DROP, 0, bytes).code;

@@ -16,6 +16,7 @@ struct snapshot_output {
     const char *folder;
     bool has_name;       /* scratch */
     struct io_bulk file; /* a member may be on the same disk */
+    uint32_t read_crc;   /* CRC-32C of what snapshot_output_check has read back */
 };
 
 /* Fails: as io_open; ERR_USAGE where something other than a plain file has the name. */

@@ -10,11 +10,15 @@ import shutil
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from harness import programs
+from harness.client import grpc
 from harness.cluster import Cluster, free_ports
+from harness.raw import field
 from harness.verdict import skip_part
-from harness.waiting import PATIENCE_S
+from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, ETCDCTL, ETCDUTL = (os.path.abspath(path) for path in sys.argv[1:4])
 SERVICE = 65534  # nobody: a user that is everywhere
@@ -180,6 +184,37 @@ def check_time_limit(folder):
         assert done.returncode == 5 and os.listdir(folder) == [], done
 
 
+def check_wrong_bytes(snapshot, folder):
+    """A save names the server or the disk, whichever has changed a byte, and leaves no file."""
+    def overwrite_draft():
+        def draft():
+            files = Path("/proc/%d/fd" % saving.pid).iterdir()
+            return next((file for file in files if os.readlink(file).startswith(folder) and file.stat().st_size), None)
+        with open(wait_for(draft, "the first piece is written"), "r+b") as file:
+            file.write(b"x")
+        return digest
+
+    def stream(request, context):
+        for piece in pieces:
+            yield field(3, piece() if callable(piece) else piece)
+
+    whole = Path(snapshot).read_bytes()
+    store, digest, endpoint = whole[:-32], whole[-32:], "127.0.0.1:%d" % free_ports(1)[0]
+    server = grpc.server(ThreadPoolExecutor(1), [grpc.method_handlers_generic_handler(
+        "etcdserverpb.Maintenance", {"Snapshot": grpc.unary_stream_rpc_method_handler(stream)})])
+    server.add_insecure_port(endpoint)
+    server.start()
+    for pieces, said in (([store[:-1] + b"x", digest], "does not match what was received"),
+                         ([store, bytes(32)], "does not match what was received"),
+                         ([store], "sha256 checksum not found"), ([whole], "sha256 checksum not found"),
+                         ([digest], "could not save"), ([store, overwrite_draft], "the disk gives back other bytes")):
+        with subprocess.Popen([ETCDCTL, "--endpoints", endpoint, "snapshot", "save", folder + "/x.db"], text=True,
+                              env=programs.clean_environment(), stderr=subprocess.PIPE) as saving:
+            errors = saving.communicate(timeout=PATIENCE_S)[1]
+        assert saving.returncode == 5 and said in errors and os.listdir(folder) == [], (len(pieces), errors)
+    server.stop(None)
+
+
 def check_nightly(member, folder):
     """etcd-backup: of several endpoints the first that answers; only this host's are removed."""
     program = os.path.join(os.path.dirname(ETCDCTL), "etcd-backup")
@@ -210,6 +245,7 @@ def main():
         snapshot = check_saves_to_one_name(member, folder())
         check_no_plain_file(member, folder())
         check_time_limit(folder())
+        check_wrong_bytes(snapshot, folder())
         check_nightly(member, folder())
         check_links(snapshot, os.path.dirname(snapshot))
         check_killed_restores(snapshot, folder())
