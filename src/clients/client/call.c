@@ -8,9 +8,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define ATTEMPTS_MAX    100
-#define RETRY_MS        25
-#define RETRY_JITTER_MS 5
+#define ADOPTED_BYTES_MIN 65536
+#define ATTEMPTS_MAX      100
+#define RETRY_MS          25
+#define RETRY_JITTER_MS   5
 /* If members go on declining, the cluster has lost its majority, and haste is of no use. */
 #define QUICK_ATTEMPTS    10
 #define DECLINED_RETRY_MS 100
@@ -73,6 +74,16 @@ static void end_by_deadline(struct client_call *self)
 
 /* ---- an attempt's events ---------------------------------------------------------------- */
 
+/* A copy of a large answer would double its memory. */
+static struct bytes keep(struct rpc_client_call *rpc, struct bytes message, struct arena *arena)
+{
+    if (message.len < ADOPTED_BYTES_MIN)
+        return arena_copy(arena, message);
+    uint8_t *memory = rpc_client_call_take(rpc, &message);
+    arena_adopt(arena, memory, (size_t)(bytes_end(message) - memory));
+    return message;
+}
+
 static void on_message(void *ctx, struct rpc_client_call *rpc, struct bytes message)
 {
     struct client_call *self = ctx;
@@ -84,7 +95,7 @@ static void on_message(void *ctx, struct rpc_client_call *rpc, struct bytes mess
         return;
     if (stream)
         arena_reset(arena);
-    struct bytes kept = arena_copy(arena, message);
+    struct bytes kept = keep(rpc, message, arena);
     if (!err_ok(wire_decode(self->request.method->response, kept, arena, NULL, &decoded, NULL))) {
         self->garbled = true;
         if (stream)

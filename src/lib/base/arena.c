@@ -13,7 +13,8 @@
 struct arena_block {
     _Alignas(16) struct arena_block *older;
     size_t cap;
-    uint8_t data[];
+    void *adopted; /* not NULL: these are the block's `cap` bytes, and it has no data */
+    _Alignas(16) uint8_t data[];
 };
 
 static struct arena_block *block_new(size_t cap, struct arena_block *older)
@@ -22,6 +23,7 @@ static struct arena_block *block_new(size_t cap, struct arena_block *older)
     CHECK(block);
     block->older = older;
     block->cap = cap;
+    block->adopted = NULL;
     return block;
 }
 
@@ -36,10 +38,12 @@ static struct arena_block *arena_free_all_but_one(struct arena *self)
     struct arena_block *kept = NULL;
     for (struct arena_block *block = self->blocks, *older; block; block = older) {
         older = block->older;
-        if (!kept && !ADDRESS_SANITIZED && block->cap == self->block_bytes)
+        if (!kept && !ADDRESS_SANITIZED && !block->adopted && block->cap == self->block_bytes) {
             kept = block;
-        else
+        } else {
+            free(block->adopted);
             free(block);
+        }
     }
     if (kept)
         kept->older = NULL;
@@ -58,7 +62,7 @@ void arena_reset(struct arena *self)
 void arena_wipe(struct arena *self)
 {
     for (struct arena_block *block = self->blocks; block; block = block->older)
-        explicit_bzero(block->data, block->cap);
+        explicit_bzero(block->adopted ?: block->data, block->cap);
 }
 
 void arena_done(struct arena *self)
@@ -74,6 +78,14 @@ void arena_reserve(struct arena *self, size_t n)
     self->blocks = block_new(n, self->blocks);
     self->at = self->blocks->data;
     self->end = self->blocks->data + n;
+}
+
+void arena_adopt(struct arena *self, void *memory, size_t n)
+{
+    self->blocks = block_new(0, self->blocks);
+    self->blocks->adopted = memory;
+    self->blocks->cap = n;
+    self->used_bytes += n;
 }
 
 /* A large piece gets a block of its own behind the current one, whose rest stays in use. */

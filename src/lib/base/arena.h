@@ -25,6 +25,8 @@ void arena_wipe(struct arena *self);
 /* The next n bytes lie in one block. malloc returns a huge block to the system when it is freed,
  * but keeps thousands of small ones in the heap of each thread. */
 void arena_reserve(struct arena *self, size_t n);
+/* Takes over n bytes that malloc has given, in place of a copy. */
+void arena_adopt(struct arena *self, void *memory, size_t n);
 /* Zeroed, aligned to 16. n = 0 gives a valid pointer. */
 void *arena_alloc(struct arena *self, size_t n);
 /* Not zeroed, aligned to 1. */

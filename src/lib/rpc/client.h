@@ -94,6 +94,9 @@ void rpc_client_call_send(struct rpc_client_call *self, const struct bytes *part
 void rpc_client_call_half_close(struct rpc_client_call *self);
 /* RST_STREAM CANCEL; closed (Canceled) comes at the next read, tick or output. */
 void rpc_client_call_cancel(struct rpc_client_call *self);
+/* Inside `message`, once: hands over its memory, which the caller frees. *ret_message lies in it.
+ */
+void *rpc_client_call_take(struct rpc_client_call *self, struct bytes *ret_message);
 /* Back-pressure: no message event until resumed. */
 void rpc_client_call_pause(struct rpc_client_call *self);
 void rpc_client_call_resume(struct rpc_client_call *self);

@@ -503,6 +503,11 @@ void rpc_client_call_cancel(struct rpc_client_call *self)
     end_and_reset(self, GRPC_CANCELLED, "context canceled");
 }
 
+void *rpc_client_call_take(struct rpc_client_call *self, struct bytes *ret_message)
+{
+    return inbox_take(&self->stream.inbox, ret_message);
+}
+
 void rpc_client_call_pause(struct rpc_client_call *self)
 {
     self->stream.paused = true;

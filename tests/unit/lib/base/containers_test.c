@@ -82,6 +82,24 @@ static void arena_gives_apart_aligned_zeroed_memory(void **state)
     }
 }
 
+/* The leak check sees that it is freed. */
+static void arena_adopts_memory(void **state)
+{
+    struct arena AUTO(arena_done) arena;
+    arena_init(&arena, 64);
+    for (unsigned round = 0; round < 2; round++) {
+        char *adopted = malloc(64);
+        assert_non_null(adopted);
+        memset(adopted, 'a', 64);
+        arena_adopt(&arena, adopted, 64);
+        const char *later = arena_printf(&arena, "%020d", 7);
+        assert_true(adopted[0] == 'a' && adopted[63] == 'a' && later[19] == '7');
+        arena_wipe(&arena);
+        assert_true(adopted[0] == 0 && adopted[63] == 0 && later[19] == 0);
+        arena_reset(&arena);
+    }
+}
+
 static void arena_copies_and_prints(void **state)
 {
     struct arena AUTO(arena_done) arena;
@@ -192,6 +210,7 @@ int main(void)
         cmocka_unit_test(buf_without_limit_refuses_only_what_no_memory_holds),
         cmocka_unit_test(buf_prints_and_consumes),
         cmocka_unit_test(arena_gives_apart_aligned_zeroed_memory),
+        cmocka_unit_test(arena_adopts_memory),
         cmocka_unit_test(arena_copies_and_prints),
         cmocka_unit_test(map_agrees_with_a_plain_array),
         cmocka_unit_test(list_keeps_order_and_survives_removal_in_the_loop),
