@@ -9,7 +9,15 @@ static size_t encoded_len(struct bytes what)
 
 static void encode(struct bytes what, uint8_t *to)
 {
-    for (size_t i = 0; i < what.len; i += 3) {
+    size_t i = 0;
+    for (; i + 8 <= what.len; i += 6, to += 8) {
+        uint64_t six = bytes_get_be64(what.data + i), eight = 0;
+#pragma GCC unroll 8
+        for (unsigned digit = 0; digit < 8; digit++)
+            eight |= (uint64_t)standard[six >> (58 - 6 * digit) & 63] << 8 * digit;
+        bytes_put_le64(to, eight);
+    }
+    for (; i < what.len; i += 3) {
         size_t n = what.len - i < 3 ? what.len - i : 3;
         uint32_t three = (uint32_t)what.data[i] << 16;
         if (n > 1)

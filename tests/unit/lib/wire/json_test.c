@@ -209,6 +209,8 @@ static void test_base64(void **state)
         {"foob", "Zm9vYg=="},
         {"fooba", "Zm9vYmE="},
         {"foobar", "Zm9vYmFy"},
+        {"foobar>?", "Zm9vYmFyPj8="},
+        {"Man?>~ hands\xff\xfe make light", "TWFuPz5+IGhhbmRz//4gbWFrZSBsaWdodA=="},
     };
     for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
         buf_clear(&out);
