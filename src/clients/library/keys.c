@@ -96,6 +96,22 @@ enum coracle_status coracle_put(struct coracle *client, struct coracle_bytes key
     return CORACLE_OK;
 }
 
+enum coracle_status library_put_created(struct coracle *client, struct coracle_bytes key,
+                                        struct coracle_bytes value, int64_t lease_id,
+                                        int64_t *ret_create_revision)
+{
+    struct arena arena AUTO(arena_done);
+    arena_init(&arena, LIBRARY_ARENA_BYTES);
+    Etcdserverpb__PutRequest *request = put_request(&arena, key, value, lease_id);
+    request->prev_kv = true;
+    const void *answer;
+    LIBRARY_TRY(library_call(client, &client_kv_put, &request->base, &arena, &answer));
+    const Etcdserverpb__PutResponse *response = answer;
+    *ret_create_revision =
+        response->prev_kv ? response->prev_kv->create_revision : revision_of(response->header);
+    return CORACLE_OK;
+}
+
 enum coracle_status coracle_delete(struct coracle *client, struct coracle_bytes key,
                                    enum coracle_match match, int64_t *ret_count)
 {

@@ -91,5 +91,9 @@ void library_result_add(struct coracle_result *self, const Mvccpb__KeyValue *kv)
 /* Turns a key or a prefix into the two fields of a request, in the arena. */
 void library_span(struct arena *arena, struct coracle_bytes key, enum coracle_match match,
                   ProtobufCBinaryData *ret_key, ProtobufCBinaryData *ret_range_end);
+/* As coracle_put, but gives the revision that has created the key. */
+enum coracle_status library_put_created(struct coracle *client, struct coracle_bytes key,
+                                        struct coracle_bytes value, int64_t lease_id,
+                                        int64_t *ret_create_revision);
 enum coracle_status library_range(struct coracle *client, const Etcdserverpb__RangeRequest *request,
                                   struct coracle_result **ret_result);

@@ -58,15 +58,9 @@ static enum coracle_status join_queue(struct coracle_lock *self, const struct co
         self->key = coracle_text(arena_printf(&self->arena, "%s/%" PRIx64, contender->name,
                                               coracle_lease_id(self->lease)));
     }
-    LIBRARY_TRY(coracle_put(self->client, self->key, contender->value,
-                            coracle_lease_id(self->lease), NULL));
     /* An earlier put that seemed to fail may have created the key. */
-    struct coracle_result *own AUTO(free_result) = NULL;
-    LIBRARY_TRY(coracle_get(self->client, self->key, CORACLE_EXACT, &own));
-    if (own->count == 0)
-        return key_is_gone(self);
-    self->create_revision = own->entries[0].create_revision;
-    return CORACLE_OK;
+    return library_put_created(self->client, self->key, contender->value,
+                               coracle_lease_id(self->lease), &self->create_revision);
 }
 
 /* CORACLE_OK means that the queue should be read again. */
