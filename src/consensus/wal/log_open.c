@@ -287,7 +287,7 @@ static err tail_read(const struct io_fs *fs, int file, uint8_t **ret_bytes, size
         return ERR_CORRUPT;
     size_t len = (size_t)stat.size_bytes, used = 0;
     uint8_t *bytes = calloc(1, len ? len : 1);
-    uint8_t *part = malloc(READ_BYTES);
+    uint8_t *part = aligned_alloc(4096, READ_BYTES); /* or each read would need a bounce buffer */
     CHECK(bytes && part);
     err e = device_read(fs, file, len, part, bytes, &used, at);
     free(part);
