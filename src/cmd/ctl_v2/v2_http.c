@@ -64,7 +64,8 @@ const struct json *v2_json_read(struct bytes text, struct arena *arena)
 {
     static const struct json absent = {.kind = JSON_ABSENT};
     const struct json *value;
-    bool is_read = err_ok(json_read_first(text, JSON_DEPTH_MAX, arena, &value));
+    bool is_read = err_ok(json_read(text, JSON_DEPTH_MAX, arena, &value)) || /* it needs no copy */
+                   err_ok(json_read_first(text, JSON_DEPTH_MAX, arena, &value));
     return is_read && value->kind == JSON_OBJECT ? value : &absent;
 }
 
