@@ -140,6 +140,14 @@ def undo():
             assert revision_of(world) > seen + 10**8, "clients would keep their caches"
 
 
+def restore_without_bump():
+    first, backup = installed(1)
+    with World(first) as world:
+        world.upgrade(f"replicas=1,{FROM_FILE}{backup},restore.bumpRevision=0")
+        assert world.cluster not in first.keys, "nothing was restored"
+        assert revision_of(world) < 10**6
+
+
 def revision_of(world):
     return int(world.run_until(lambda: call(world.pods[0], "kv/range", key="AA=="), "a read")["header"]["revision"])
 
@@ -157,5 +165,5 @@ if __name__ == "__main__":
     parser.add_argument("--orders", type=int, default=1, help="of starts from each state; three Pods have 6")
     parser.add_argument("--members", type=int, default=3, choices=range(1, pods.PLACES), help="in the restore")
     with machine(parser):
-        run_cases([restore, lost_majority, install, scale_up, scale_down, lost_volume, undo, leaves_no_zombies],
-                  only=options.cases, at_once=6)
+        run_cases([restore, lost_majority, install, scale_up, scale_down, lost_volume, undo, restore_without_bump,
+                   leaves_no_zombies], only=options.cases, at_once=6)
