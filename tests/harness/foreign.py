@@ -333,6 +333,15 @@ def previous(name="etcd"):
     return os.path.join(program(PREVIOUS), name)
 
 
+def lower_version(server):
+    """Makes a copy of the previous release's server pass for the release before that."""
+    said = subprocess.run([server, "--version"], check=True, capture_output=True).stdout
+    version, major, minor = re.search(rb"Coracle Version: ((\d+)\.(\d+)\S*)", said).groups()
+    lower = (b"%s.%d.0" % (major, int(minor) - 1)).ljust(len(version), b"\0")
+    Path(server).write_bytes(Path(server).read_bytes().replace(version + b"\0", lower + b"\0"))
+    return str(server)
+
+
 def etcd(version):
     """The server of etcd 3.3, 3.4, 3.5.1, 3.5.9, 3.5.19, 3.5, 3.6 or 3.7."""
     if version == "3.3":

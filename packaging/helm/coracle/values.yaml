@@ -22,7 +22,7 @@ replicas: 3
 # false: Pods whose volumes are all empty wait for a restore, and never create an empty cluster.
 bootstrap: true
 
-# Before an upgrade, a Job tries the image and the settings, and checks the quota and the quorum.
+# Before an upgrade, a Job tries the image and the settings, and checks the quota, the quorum and the releases.
 # It does not try extraEnv, and tries no settings if one names a file in an extra volume.
 # false: the Job only removes surplus members.
 preflight: true

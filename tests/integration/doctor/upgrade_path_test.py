@@ -5,9 +5,9 @@
 The older release is the previous one's server, with a lower version written into a copy of it.
 """
 import re
+import shutil
 import sys
 import tempfile
-from pathlib import Path
 
 from harness import foreign
 from harness.client import wait_leader
@@ -19,15 +19,7 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 OURS, PREVIOUS = Tools(*sys.argv[1:4]), foreign.previous()
-RELEASE, MAJOR, MINOR = re.search(r"Coracle Version: ((\d+)\.(\d+)\S*)", run(PREVIOUS, "--version").stdout).groups()
-
-
-def make_older(folder):
-    older = ("%s.%d.0" % (MAJOR, int(MINOR) - 1)).ljust(len(RELEASE), "\0")
-    program = Path(folder, "etcd")
-    program.write_bytes(Path(PREVIOUS).read_bytes().replace(RELEASE.encode() + b"\0", older.encode() + b"\0"))
-    program.chmod(0o755)
-    return str(program)
+MAJOR, MINOR = re.search(r"Coracle Version: (\d+)\.(\d+)", run(PREVIOUS, "--version").stdout).groups()
 
 
 def preflight(member, *flags, **environment):
@@ -103,5 +95,6 @@ def no_recovery_is_stopped(older):
 
 with tempfile.TemporaryDirectory() as work:
     run_cases([the_way_leads_through_the_previous_release, a_member_that_has_this_program_is_not_upgraded,
-               a_lone_member_skips_nothing, no_recovery_is_stopped], make_older(work), at_once=2)
+               a_lone_member_skips_nothing, no_recovery_is_stopped],
+              foreign.lower_version(shutil.copy(PREVIOUS, work)), at_once=2)
 leave()

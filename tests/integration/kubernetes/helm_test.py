@@ -175,8 +175,9 @@ def keeps_old_names_and_certificates():
         for text, remedy in ((release.render(), "tls.secret=etcd-tls"),
                              (release.sh("helm template etcd ./shop").stdout, "fullnameOverride=etcd")):
             (job,) = (item for item in yaml.safe_load_all(text) if item["metadata"]["name"].endswith("-preflight"))
-            release.sh("kubectl create -f -; kubectl wait --for condition=Failed --timeout 30m jobs --all", stdin=json.dumps(job))
-            assert remedy in release.sh("kubectl logs -l job-name; kubectl delete jobs --all").stdout  # Argo CD stops there
+            name = "job/" + job["metadata"]["name"]
+            release.sh("kubectl create -f -; kubectl wait --for condition=Failed --timeout 30m " + name, stdin=json.dumps(job))
+            assert remedy in release.sh(f"kubectl logs {name}; kubectl delete {name}").stdout  # Argo CD stops there
         with Writers(release, "etcd-tls", "root") as writers:
             release.sh("helm upgrade etcd coracle-*.tgz --reuse-values --set image.tag=$IMAGE_TAG --timeout 30m")
             writers.await_progress()
@@ -216,6 +217,16 @@ def upgrades_from_the_previous_chart():
                 assert release.voters() == voters and not before.items() & release.uids().items()
                 writers.await_progress()
         assert not writers.failures, writers.failures
+
+
+def skips_no_release():
+    with Release("skipping") as release:
+        release.sh("helm install etcd $NODE/previous/packaging/helm/coracle -f values.yaml --set image.tag=older --timeout 30m")
+        before, upgrade = release.uids(), "helm upgrade etcd coracle-*.tgz --reuse-values --timeout 30m --set image.tag="
+        release.sh(upgrade + "$IMAGE_TAG", status=1)
+        assert "or set preflight=false" in release.sh("kubectl logs job/etcd-preflight").stdout and release.uids() == before
+        release.sh(upgrade + "previous")
+        assert not release.uids().items() & before.items()
 
 
 def takes_back_failed_changes(helm=3):
@@ -500,7 +511,7 @@ if __name__ == "__main__":
     run_cases([recovers_from_disasters, keeps_old_names_and_certificates, moves_from_bitnami_and_grows_a_volume, runs_the_manifests,
                takes_back_failed_changes, takes_back_failed_changes_with_helm_4, upgrades_from_the_previous_chart,
                upgrades_while_a_member_is_down, changes_values_and_back, has_a_parent_that_expects_bitnami, abandons_a_restore,
-               follows_git, manages_users, applies_without_hooks, is_a_subchart, checks_values],
+               skips_no_release, follows_git, manages_users, applies_without_hooks, is_a_subchart, checks_values],
               only=chosen, at_once=3)
     if not chosen:
         check_all_ran()

@@ -66,8 +66,11 @@ def pack_programs(path, tag, folder):
 
 
 def pack_previous_release(folder):
-    """Its images with the tag `previous`, and previous/packaging below the folder."""
+    """Its images with the tag `previous`, and previous/packaging below the folder. The tag `older` passes for the
+    release before it."""
     pack_programs(folder / "previous.tar", "previous", foreign.program(foreign.PREVIOUS))
+    foreign.lower_version(shutil.copytree(foreign.program(foreign.PREVIOUS), folder / "older") / "etcd")
+    pack_programs(folder / "older.tar", "older", folder / "older")
     (folder / "previous").mkdir()
     run("bash", "-ec", 'set -o pipefail; git -C "$0" archive "$1" packaging | tar -xC "$2"', ROOT, foreign.PREVIOUS_COMMIT,
         folder / "previous")
