@@ -1,5 +1,5 @@
 # unit tests of src/lib/io
-foreach name : ['bulk', 'file', 'loop', 'resources']
+foreach name : ['bulk', 'file', 'loop', 'resources', 'socket']
   test('io-' + name, executable('io_@0@_test'.format(name), name + '_test.c',
     dependencies: [io_dep, cmocka_dep]), suite: 'unit')
 endforeach
