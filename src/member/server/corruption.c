@@ -11,16 +11,11 @@
 #include "base/log.h"
 #include "datadir/remedy.h"
 #include "mvcc/hash_job.h"
+#include "server/hash_pace.h"
 #include "state/alarms.h"
 #include "state/ids.h"
 
 #include <stdlib.h>
-#include <sys/param.h>
-
-/* While committed entries wait, a slice of hashing is followed by a pause of so many times its
- * duration. Applying then keeps most of the core, and the hash still ends under steady writes. */
-#define PAUSE_FACTOR 3
-#define SLICE_NS_MAX UINT64_C(10000000) /* a longer one was interrupted */
 
 /* The delay between a mismatch and the second check. */
 #define AGAIN_MS         2000
@@ -83,7 +78,7 @@ struct served_job {
 };
 
 struct corruption {
-    uint64_t pause_end_ns; /* of hashing */
+    struct hash_pace pace;
     struct corruption_config config;
     struct io_stage stage;
     struct io_timer compaction_timer, full_timer, again_timer, behind_timer, came_timer, lift_timer;
@@ -655,14 +650,13 @@ static bool run(void *ctx)
         return false;
     const struct replica_view *view = view_of(self);
     uint64_t begin_ns = clock_mono_ns();
-    if (view->commit_index > view->applied_index && begin_ns < self->pause_end_ns)
+    if (!hash_pace_allows(&self->pace, begin_ns, view->commit_index > view->applied_index))
         return true;
     if (!list_empty(&self->served))
         run_served(self, LIST_ENTRY(self->served.next, struct served_job, node));
     if (self->check.hashes && !revlog_reader_is_waiting(reader))
         run_own(self);
-    uint64_t end_ns = clock_mono_ns();
-    self->pause_end_ns = end_ns + PAUSE_FACTOR * MIN(end_ns - begin_ns, SLICE_NS_MAX);
+    hash_pace_note_slice(&self->pace, begin_ns, clock_mono_ns());
     return has_hash_to_run(self);
 }
 

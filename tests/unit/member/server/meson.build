@@ -1,5 +1,7 @@
 test('server-supervisor', executable('supervisor_test', 'supervisor_test.c',
   dependencies: [server_dep, cmocka_dep]), suite: 'unit')
+test('server-hash-pace', executable('server_hash_pace_test', 'hash_pace_test.c',
+  dependencies: [server_dep, cmocka_dep]), suite: 'unit')
 test('server-process-exit', executable('server_process_exit_test', 'process_exit_test.c', dependencies: server_dep),
   args: ['first', 'second'], suite: 'unit')
 test('server-history-writer', executable('server_history_writer_test', 'history_writer_test.c',
