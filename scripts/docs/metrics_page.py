@@ -31,6 +31,7 @@ LABELS = {
     "coracle_peer_": "To",
     "coracle_problems": "kind,severity",
     "coracle_tls_client_certificate": "subject",
+    "coracle_client_memory": "use",
 }
 
 

@@ -1,7 +1,8 @@
 /* Bounds on the memory and time that clients can take (docs/reference/limits.md).
  *
  * The bounds on memory hold for the process, and shrink with a container's limit. Each stops one
- * kind of overload; their sum (bounds_share) exceeds a small limit. The fronts count together,
+ * kind of overload. Together they would exceed that limit, so most are sure of only a small part,
+ * and draw the rest from one common share (bounds_rebalance). The fronts count together,
  * because one client may rightly need most of a bound at one front, and all fronts feed the same
  * core. Only caches and windows are divided among them. Thread: any, after bounds_init. */
 #pragma once
@@ -15,15 +16,16 @@
 
 /* Memory that all fronts count together. */
 struct shared_bound {
-    size_t max_bytes;
+    _Atomic size_t max_bytes; /* at present: from sure_bytes to alone_bytes */
     _Atomic size_t used_bytes;
+    size_t sure_bytes;  /* whatever the other bounds hold */
+    size_t alone_bytes; /* while they hold little */
 };
 
 /* The memory for large requests that have arrived only in part (large_messages.h). */
 struct large_bound {
     pthread_mutex_t lock;
-    size_t max_bytes, used_bytes;
-    size_t aside_bytes_max, aside_bytes;
+    struct shared_bound granted, aside;
     struct list waiting; /* connections of all loops, by large_node, in turn */
     uint64_t waiting_since_ms;
     atomic_bool is_paused; /* they wait because of bounds_are_congested; read without the lock */
@@ -38,6 +40,8 @@ struct bound_line {
 
 struct bounds {
     unsigned front_count;
+    size_t common_bytes; /* SIZE_MAX: no bound has to yield to another */
+    size_t rest_bytes;   /* the part of bounds_total whose use the counters show */
 
     /* ── Caches of each front. More than FRONTS_FEW divide what those would get. ── */
     size_t spare_block_bytes;   /* freed memory of its connections, for reuse */
@@ -70,9 +74,10 @@ struct bounds {
     /* Each connection may send one window's worth beyond `waiting`. So only as many get the usual
      * window as fit here, and the others borrow (front/window_loans.h). The fronts divide both,
      * because they have equally many connections. */
-    size_t window_bytes, loan_bytes;
-    /* HTTP bodies that wait. Nothing holds back their clients, so above this, new ones fail. That
-     * hurts more than waiting, so it is only a last guard against running out of memory. */
+    size_t window_bytes;
+    struct shared_bound loans;
+    /* HTTP bodies that wait. Nothing holds back their clients, so above this, the newest fail. That
+     * hurts more than waiting, so they may take all memory that the other bounds leave unused. */
     struct shared_bound waiting_bodies;
     /* Questions about leases at the core, by number. Above this, a stream asks one at a time. */
     struct shared_bound lease_items;
@@ -81,9 +86,10 @@ struct bounds {
     size_t sort_bytes;
     /* Unread answers that are rescued from a store that is replaced. */
     struct shared_bound copies;
-    /* Streams and lock waiters, which may stay open for ever. Above this, new ones fail. */
+    /* Streams and lock waiters, which may stay open for ever. Above this, new ones fail, except a
+     * connection's first few, which fail above alone_bytes. */
     struct shared_bound resting;
-    /* Watchers and their keys. Above this, new ones are refused. */
+    /* Watchers and their keys. Above this, new ones are refused; a stream's first few likewise. */
     struct shared_bound watchers;
     /* Output that waits for slow clients. Above this, those with the most are disconnected. */
     struct shared_bound unsent;
@@ -98,7 +104,9 @@ struct bounds {
     /* The same for smaller bodies that have found no credit. Above this, they wait. */
     struct shared_bound passing_bodies;
     /* What all replies of the status page may keep between two slices. */
-    size_t status_bytes;
+    struct shared_bound status;
+    /* What connections take by themselves. None is refused, but the other bounds yield to them. */
+    struct shared_bound connections;
     /* Open calls of Maintenance.Snapshot. */
     atomic_uint snapshot_count;
 };
@@ -106,13 +114,31 @@ struct bounds {
 /* memory_bytes: what the process may use; UINT64_MAX if it has no limit. */
 void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes);
 
+/* Sets max_bytes of each bound that draws on the common share, from what all bounds hold. Each
+ * front calls it when the digest has changed. A process that never does keeps every bound at
+ * alone_bytes. */
+void bounds_rebalance(struct bounds *self);
+/* Changes when a bound's used_bytes do, which is seldom under a light load. */
+uint64_t bounds_digest(const struct bounds *self);
+
 /* One row of the table from which bounds_init takes the bounds on memory. No two rows overlap. */
 struct bound_share {
     const char *purpose; /* as the manual names it */
     size_t bytes;        /* SIZE_MAX: no bound */
+    size_t sure_bytes;   /* it draws the rest from the common share */
 };
 /* Rows are numbered from 0. Returns false after the last. */
 bool bounds_share(unsigned number, uint64_t memory_bytes, struct bound_share *ret_share);
+/* The sure bytes of all rows, and the common share. UINT64_MAX without a memory limit. */
+uint64_t bounds_total(uint64_t memory_bytes);
+
+/* How much memory a bound holds, by the fronts' reports, and how much it may hold at present. */
+struct bound_use {
+    const char *name; /* as the metrics label it */
+    size_t used_bytes, max_bytes;
+};
+/* Bounds are numbered from 0. Returns false after the last. */
+bool bounds_use(const struct bounds *self, unsigned number, struct bound_use *ret_use);
 /* Shrinks another bound of the process in the same proportion. */
 size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes);
 

@@ -24,7 +24,8 @@ static void unlock(struct large_bound *bound)
 
 static bool fits(const struct large_bound *bound, const struct large_message *message)
 {
-    return bound->used_bytes == 0 || bound->used_bytes + message->bytes <= bound->max_bytes;
+    return bound->granted.used_bytes == 0 ||
+           bound->granted.used_bytes + message->bytes <= bound->granted.max_bytes;
 }
 
 /* Beyond its first message a connection takes no more than it leaves: whoever comes later finds
@@ -32,7 +33,8 @@ static bool fits(const struct large_bound *bound, const struct large_message *me
 static bool within_share(const struct large_bound *bound, const struct large_message *message)
 {
     size_t held_bytes = message->conn->large_bytes;
-    return held_bytes == 0 || held_bytes + message->bytes + bound->used_bytes <= bound->max_bytes;
+    return held_bytes == 0 ||
+           held_bytes + message->bytes + bound->granted.used_bytes <= bound->granted.max_bytes;
 }
 
 /* The oldest message of the next connection that does not wait for its own others; NULL: none. */
@@ -56,7 +58,7 @@ static void take_memory(struct large_bound *bound, struct large_message *message
     list_remove(&conn->large_node);
     if (!list_empty(&conn->large_waiting))
         list_push(&bound->waiting, &conn->large_node);
-    bound->used_bytes += message->bytes;
+    bound->granted.used_bytes += message->bytes;
     conn->large_bytes += message->bytes;
     message->holds_memory = true;
 }
@@ -120,9 +122,9 @@ void large_messages_release(struct large_message *message)
     list_remove(&message->node);
     if (message->holds_memory) {
         if (message->is_aside)
-            bound->aside_bytes -= message->bytes;
+            bound->aside.used_bytes -= message->bytes;
         else
-            bound->used_bytes -= message->bytes;
+            bound->granted.used_bytes -= message->bytes;
         conn->large_bytes -= message->bytes;
     } else if (list_empty(&conn->large_waiting)) {
         list_remove(&conn->large_node);
@@ -176,12 +178,12 @@ static void make_way(struct large_message *message)
 {
     struct client_conns *set = message->conn->set;
     struct large_bound *bound = lock(set);
-    bool has_room =
-        !bound->aside_bytes || bound->aside_bytes + message->bytes <= bound->aside_bytes_max;
+    bool has_room = !bound->aside.used_bytes ||
+                    bound->aside.used_bytes + message->bytes <= bound->aside.max_bytes;
     if (!bound->is_paused && has_room && next_waiting(bound)) {
         message->is_aside = true;
-        bound->aside_bytes += message->bytes;
-        bound->used_bytes -= message->bytes;
+        bound->aside.used_bytes += message->bytes;
+        bound->granted.used_bytes -= message->bytes;
         give(set, NULL);
     }
     unlock(bound);

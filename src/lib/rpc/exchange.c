@@ -8,6 +8,7 @@
 #include "rpc/conn_internal.h"
 
 #include "base/check.h"
+#include "base/number.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -161,6 +162,19 @@ void exchange_begin(struct http_exchange *self)
         conn->handler->http_begin(conn->ctx, self);
 }
 
+static bool has_room_for(const struct http_exchange *self, size_t more_bytes)
+{
+    const struct rpc_pool *pool = self->conn->pool;
+    size_t all_bytes = pool->bodies_bytes + pool->bodies_elsewhere_bytes + more_bytes;
+    if (all_bytes <= pool->limits.bodies_bytes_max)
+        return true;
+    uint64_t declared_bytes;
+    return all_bytes <= pool->limits.small_bodies_bytes_max &&
+           number_from_bytes(http_exchange_header(self, "content-length"), 10, RPC_SMALL_BODY_BYTES,
+                             &declared_bytes) &&
+           self->body.len + more_bytes <= declared_bytes;
+}
+
 void exchange_body(struct http_exchange *self, struct bytes piece)
 {
     struct rpc_conn *conn = self->conn;
@@ -172,8 +186,7 @@ void exchange_body(struct http_exchange *self, struct bytes piece)
         return;
     }
     struct rpc_pool *pool = conn->pool;
-    if (pool->bodies_bytes + pool->bodies_elsewhere_bytes + piece.len >
-        pool->limits.bodies_bytes_max)
+    if (!has_room_for(self, piece.len))
         exchange_refuse(self, 503);
     else if (self->body.len + piece.len > pool->limits.body_bytes_max ||
              !err_ok(buf_append(&self->body, piece)))

@@ -41,6 +41,7 @@ static bool take_wide_place(struct rpc_pool *pool)
 void h2_window_init_server(struct h2_link *self, const nghttp2_settings_entry *settings,
                            size_t count)
 {
+    self->pool->session_count++;
     bool is_wide = take_wide_place(self->pool);
     h2_window_init(self, settings, count,
                    is_wide ? (uint32_t)self->pool->limits.window_bytes : RPC_SMALL_WINDOW_BYTES);
@@ -49,6 +50,7 @@ void h2_window_init_server(struct h2_link *self, const nghttp2_settings_entry *s
 
 void h2_window_done_server(struct h2_link *self)
 {
+    self->pool->session_count--;
     if (!self->window.is_small)
         self->pool->wide_conn_count--;
 }

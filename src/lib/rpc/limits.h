@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #define RPC_SMALL_WINDOW_BYTES 4096
+#define RPC_SMALL_BODY_BYTES   8192
 
 struct rpc_limits {
     /* gRPC messages. */
@@ -61,8 +62,11 @@ struct rpc_limits {
     size_t spare_bytes_max;
 
     /* HTTP/1.1. */
-    size_t body_bytes_max;     /* a body collected whole; above it 413 */
-    size_t bodies_bytes_max;   /* those of all connections: many slow senders; above it 503 */
+    size_t body_bytes_max;   /* a body collected whole; above it 413 */
+    size_t bodies_bytes_max; /* those of all connections: many slow senders; above it 503 */
+    /* Replaces that, if it is higher, for a body that declares at most RPC_SMALL_BODY_BYTES. So
+     * large uploads keep out no modest client. */
+    size_t small_bodies_bytes_max;
     size_t target_bytes_max;   /* request target; above it 414 */
     uint32_t headers_max;      /* header lines; above it 431 */
     size_t pipeline_bytes_max; /* input kept while an earlier request is answered; then the

@@ -325,6 +325,17 @@ void rpc_pool_set_elsewhere(struct rpc_pool *self, size_t arriving_bytes, size_t
     self->bodies_elsewhere_bytes = bodies_bytes;
 }
 
+void rpc_pool_set_limits(struct rpc_pool *self, size_t arriving_bytes_max, size_t unsent_bytes_max)
+{
+    self->limits.arriving_bytes_max = arriving_bytes_max;
+    self->limits.unsent_bytes_max = unsent_bytes_max;
+}
+
+unsigned rpc_pool_session_count(const struct rpc_pool *self)
+{
+    return self->session_count;
+}
+
 size_t rpc_pool_freed_bytes(const struct rpc_pool *self)
 {
     return self->most_bytes - self->used_bytes;

@@ -38,5 +38,9 @@ size_t rpc_pool_call_unsent_bytes_max(const struct rpc_pool *self);
 /* What other pools hold of these three limits, if several share them. */
 void rpc_pool_set_elsewhere(struct rpc_pool *self, size_t arriving_bytes, size_t bodies_bytes,
                             size_t unsent_bytes);
+/* Changes two of those limits. */
+void rpc_pool_set_limits(struct rpc_pool *self, size_t arriving_bytes_max, size_t unsent_bytes_max);
+/* The server's connections that speak HTTP/2. */
+unsigned rpc_pool_session_count(const struct rpc_pool *self);
 /* The memory that counts against limits.arriving_bytes_max. */
 size_t rpc_pool_arriving_bytes(const struct rpc_pool *self);

@@ -29,6 +29,7 @@ struct rpc_pool {
     size_t most_bytes; /* of them, since rpc_pool_forget_freed */
     uint8_t *scratch;  /* copies of small runs for one write; slice_bytes; made at first need */
     unsigned connection_count;
+    unsigned session_count;   /* those of a server that speak HTTP/2 */
     unsigned wide_conn_count; /* see limits.wide_conns_max */
     size_t bodies_bytes;      /* of HTTP requests, collected so far */
     size_t arriving_elsewhere_bytes, bodies_elsewhere_bytes, unsent_elsewhere_bytes;

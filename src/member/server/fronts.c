@@ -5,6 +5,7 @@
 #include "base/metrics.h"
 #include "base/number.h"
 #include "io/resources.h"
+#include "server/bounds_metrics.h"
 #include "server/event_log.h"
 #include "server/heap_policy.h"
 #include "server/trace_export.h"
@@ -46,10 +47,10 @@ void fronts_init(struct fronts *self, const struct config *config)
     unsigned wanted = threads_wanted(config, resources);
     CHECK(wanted <= FRONTS_MAX);
     *self = (struct fronts){.apart = wanted > 0, .count = wanted ? wanted : 1};
-    if (self->count > 1 && resources.memory_bytes / self->count < FRONT_MEMORY_BYTES / 2)
-        heap_policy_scarce();
+    heap_policy_fit(resources.memory_bytes, self->count);
     bounds_init(&self->bounds, self->count, resources.memory_bytes);
     mvcc_range_room_init(&self->sort_room, self->bounds.sort_bytes);
+    bounds_metrics_use(&self->bounds, &self->sort_room);
 }
 
 /* ── Making ─────────────────────────────────────────────────────────────────────────────────── */

@@ -6,6 +6,11 @@
 /* glibc looks at the end of a heap only when a block of this size is freed. */
 #define TRIMMING_BLOCK_BYTES (64 << 10)
 
+/* Of the memory limit, for each front. A member that chooses its threads itself is never cramped in
+ * 128 MiB. */
+#define SCARCE_BYTES  (UINT64_C(64) << 20)
+#define CRAMPED_BYTES (UINT64_C(16) << 20)
+
 struct thresholds {
     int mapped_from_bytes, trimmed_from_bytes, kept_bytes;
 };
@@ -13,6 +18,7 @@ struct thresholds {
 /* Setting a threshold ends glibc's adaptation for good. The usual ones are above most requests. */
 static const struct thresholds usual = {8 << 20, 4 << 20, 128 << 10};
 static const struct thresholds scarce = {512 << 10, 1 << 20, 128 << 10};
+static const struct thresholds cramped = {32 << 10, 256 << 10, 128 << 10};
 static const struct thresholds frugal = {128 << 10, 256 << 10, 128 << 10};
 static const struct thresholds trimming = {128 << 10, 0, 0};
 
@@ -35,9 +41,13 @@ static void change_to(const struct thresholds *thresholds)
     pthread_mutex_unlock(&lock);
 }
 
-void heap_policy_scarce(void)
+void heap_policy_fit(uint64_t memory_bytes, unsigned front_count)
 {
-    lasting = &scarce;
+    uint64_t each_bytes = memory_bytes / front_count;
+    if (front_count == 1 || each_bytes >= SCARCE_BYTES)
+        return;
+    (void)mallopt(M_ARENA_MAX, 1);
+    lasting = each_bytes < CRAMPED_BYTES ? &cramped : &scarce;
     change_to(lasting);
 }
 

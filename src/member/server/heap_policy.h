@@ -6,9 +6,12 @@
  * Thread: any. */
 #pragma once
 
-/* For many fronts in little memory; before they start. Each may use most of a bound in turn, and
- * its heap would stay that large. Large blocks then bypass the heaps, at twice the CPU. */
-void heap_policy_scarce(void);
+#include <stdint.h>
+
+/* Before the fronts start. Each may use most of a bound in turn, and its own heap would stay that
+ * large. So many fronts in little memory share one heap, and large blocks bypass it, at twice the
+ * CPU. */
+void heap_policy_fit(uint64_t memory_bytes, unsigned front_count);
 /* From now on, freed memory goes back to the system at once. */
 void heap_policy_frugal(void);
 /* Large values may reuse memory again. Does nothing unless the policy is frugal. */

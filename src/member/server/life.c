@@ -222,6 +222,7 @@ err life_new(const struct life_config *config, struct life **ret_life)
     }
     self->boot_config =
         (struct boot_config){.settings = config->settings->store,
+                             .tail = config->settings->tail,
                              .fs = config->fs,
                              .epoch = &self->epoch,
                              .workers = self->workers,

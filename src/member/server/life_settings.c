@@ -10,7 +10,10 @@
 #include "config/config.h"
 #include "credentials/token_options.h"
 #include "datadir/founding.h"
+#include "io/resources.h"
 #include "peer/chart.h"
+
+#include <sys/param.h>
 
 #define MIN_CLUSTER_VERSION     "3.0.0"
 #define FOUNDER_WAIT_HEARTBEATS 5
@@ -104,6 +107,13 @@ static struct corruption_config corruption_of(const struct config *config)
         .full_check_is_requested = config_corrupt_check_is_set(config)};
 }
 
+/* Behind a slow disk, writes wait once the tail is half full. */
+static struct tail_limits tail_within(uint64_t memory_bytes)
+{
+    return (struct tail_limits){.keep_bytes = (size_t)MIN(memory_bytes / 64, TAIL_KEEP_BYTES),
+                                .max_bytes = (size_t)MIN(memory_bytes / 4, TAIL_MAX_BYTES)};
+}
+
 err life_settings_init(struct life_settings *self, const struct config *config,
                        const char **ret_reason)
 {
@@ -111,6 +121,7 @@ err life_settings_init(struct life_settings *self, const struct config *config,
     arena_init(&self->arena, 256);
     TRY(config_compaction(config, &self->arena, &period_ns, &revisions, ret_reason));
     self->store = store_settings_of(config);
+    self->tail = tail_within(io_resources_read().memory_bytes);
     self->replica = replica_of(config, &self->arena);
     self->replica.compaction = (struct replica_compaction){
         .period_ms = ((uint64_t)period_ns + NS_PER_MS - 1) / NS_PER_MS,

@@ -5,10 +5,12 @@
 #include "datadir/store_settings.h"
 #include "peer/peers.h"
 #include "replica/replica.h"
+#include "revlog/tail.h"
 #include "server/corruption.h"
 
 struct life_settings {
     struct store_settings store;
+    struct tail_limits tail;
     /* Of these three, only the fields that come from settings. */
     struct replica_config replica;
     struct peers_config peers;

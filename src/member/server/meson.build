@@ -4,7 +4,7 @@ server_src = files(
   'acts.c',
   'assembly.c',
   'auth_settings.c',
-  'constant_metrics.c',
+  'bounds_metrics.c', 'constant_metrics.c',
   'container_health.c',
   'core.c',
   'corruption.c',

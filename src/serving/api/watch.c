@@ -421,7 +421,8 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
                               .flags = flags_of(create)};
     struct watch_head head = {.revision = current_revision(self), .created = true};
     err e = create->start_revision < 0 ? ERR_COMPACTED : refused; /* in the order of etcd */
-    if (err_ok(e) && !watch_front_has_room(watch_front_of(front)))
+    if (err_ok(e) && !watch_front_has_room(watch_front_of(front), self->owner.stream,
+                                           spec.key.len + spec.range_end.len))
         e = ERR_REQUEST_TOO_MANY_REQUESTS;
     if (err_ok(e))
         e = watch_create(watch_front_of(front)->hub, self->owner.stream, &spec,

@@ -73,6 +73,11 @@ void watch_owner_done(struct watch_owner *self, struct watch_front *watch)
     watch_front_wake(watch);
 }
 
+/* A stream's first few watchers do not yield to other bounds, because they cost about as much as
+ * the stream. */
+#define MODEST_WATCHERS  8
+#define MODEST_KEY_BYTES 512
+
 /* Tells the other fronts of this front's watchers, and returns the bytes of all. */
 static size_t share_bytes(struct watch_front *self)
 {
@@ -81,9 +86,13 @@ static size_t share_bytes(struct watch_front *self)
            shared_bound_update(&self->front->config.bounds->watchers, &self->reported_bytes, own);
 }
 
-bool watch_front_has_room(struct watch_front *self)
+bool watch_front_has_room(struct watch_front *self, const struct watch_stream *stream,
+                          size_t key_bytes)
 {
-    return share_bytes(self) < self->front->config.bounds->watchers.max_bytes;
+    const struct shared_bound *bound = &self->front->config.bounds->watchers;
+    bool is_modest =
+        watch_stream_watchers(stream) < MODEST_WATCHERS && key_bytes <= MODEST_KEY_BYTES;
+    return share_bytes(self) < (is_modest ? bound->alone_bytes : bound->max_bytes);
 }
 
 /* ── Running ────────────────────────────────────────────────────────────────────────────────── */

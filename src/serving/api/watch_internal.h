@@ -57,8 +57,9 @@ struct watch_front *watch_front_of(const struct front *front);
 /* Makes the owner's stream. */
 void watch_owner_init(struct watch_owner *self, struct watch_front *watch);
 void watch_owner_done(struct watch_owner *self, struct watch_front *watch);
-/* Whether the watchers of all fronts leave room for another one. */
-bool watch_front_has_room(struct watch_front *self);
+/* Whether the watchers of all fronts leave room for another one on this stream. */
+bool watch_front_has_room(struct watch_front *self, const struct watch_stream *stream,
+                          size_t key_bytes);
 /* A pass soon: the hub has got something to do. */
 void watch_front_wake(struct watch_front *self);
 

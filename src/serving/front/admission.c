@@ -14,6 +14,14 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+/* What a connection takes by itself: with its socket, for TLS, and for HTTP/2. */
+#define CONN_BYTES  (4 << 10)
+#define TLS_BYTES   (24 << 10)
+#define HTTP2_BYTES (12 << 10)
+/* A connection's first few streams do not yield to other bounds, because they cost about as much as
+ * the connection. */
+#define MODEST_RESTING_BYTES ((size_t)16 * REQUEST_BYTES)
+
 /* Tells the other fronts of this front's requests, and returns the bytes of all. */
 static size_t share_requests(struct front *front)
 {
@@ -61,6 +69,26 @@ size_t admission_waiting_load(struct front *front)
     struct bounds *bounds = front->config.bounds;
     return bounds_load(bounds, &bounds->waiting, &self->reported_bytes.waiting,
                        self->waiting_bytes);
+}
+
+void admission_rebalance(struct front *front)
+{
+    struct admission *self = &front->admission;
+    struct bounds *bounds = front->config.bounds;
+    struct rpc_pool *pool = front->conns.pool;
+    (void)shared_bound_update(&bounds->connections, &self->reported_bytes.connections,
+                              (size_t)front->conn_count * CONN_BYTES +
+                                  (size_t)self->tls_conn_count * TLS_BYTES +
+                                  (size_t)rpc_pool_session_count(pool) * HTTP2_BYTES);
+    if (bounds->common_bytes == SIZE_MAX)
+        return;
+    (void)shared_bound_update(&bounds->loans, &self->reported_bytes.loans,
+                              window_loans_bytes(&self->loans));
+    uint64_t digest = bounds_digest(bounds);
+    if (digest != self->bounds_digest)
+        bounds_rebalance(bounds);
+    self->bounds_digest = digest;
+    rpc_pool_set_limits(pool, bounds->arriving.max_bytes, bounds->unread.max_bytes);
 }
 
 void admission_report(struct front *front)
@@ -184,6 +212,18 @@ struct request *admission_next(struct front *front)
     return has_room(request, true) ? request : NULL;
 }
 
+struct request *admission_take_excess_body(struct front *front)
+{
+    struct admission *self = &front->admission;
+    if (list_empty(&self->bodies) ||
+        waiting_body_load(front) <= front->config.bounds->waiting_bodies.max_bytes)
+        return NULL;
+    struct request *request = LIST_ENTRY(self->bodies.prev, struct request, node);
+    request->state = REQUEST_OPEN;
+    request_set_credit(request, CREDIT_TAKEN);
+    return request;
+}
+
 void admission_admit(struct request *request)
 {
     turns_give(&request->front->admission.turns, &request->turn);
@@ -253,6 +293,10 @@ static void count_waiting(struct request *self, int sign)
         (size_t)sign * self->bytes;
     if (self->loan.class)
         self->loan.class->used_bytes += (size_t)sign * self->bytes;
+    if (self->serve_body && sign < 0)
+        list_remove(&self->node);
+    else if (self->serve_body)
+        list_push(&admission->bodies, &self->node);
     if (sign < 0) {
         turns_leave(&admission->turns, &self->turn);
         return;
@@ -282,6 +326,8 @@ static void count(struct request *self, int sign)
         return;
     case CREDIT_RESTS:
         front->admission.resting_bytes += bytes;
+        if (self->conn)
+            self->conn->resting_bytes += bytes;
         return;
     case CREDIT_UNREAD:
         if (self->conn)
@@ -358,8 +404,10 @@ err request_rest(struct request *self)
     const struct shared_bound *bound = &self->front->config.bounds->resting;
     request_count_as(self, self->credit); /* its handler may have copied the message */
     size_t used = share_resting(self->front);
+    bool is_modest = self->conn && self->conn->resting_bytes + self->bytes <= MODEST_RESTING_BYTES;
+    size_t max_bytes = is_modest ? bound->alone_bytes : bound->max_bytes;
     /* While half of the bound is free, a request of any size passes. */
-    if (used + self->bytes > bound->max_bytes && used > bound->max_bytes / 2)
+    if (used + self->bytes > max_bytes && used > max_bytes / 2)
         return ERR_REQUEST_TOO_MANY_REQUESTS;
     request_set_credit(self, CREDIT_RESTS);
     return OK;

@@ -333,14 +333,16 @@ static bool has_waited_in_vain(const struct request *request)
 }
 
 /* As in http_request, the body lasts only while it is served. It may hold a password. */
-static void serve_waiting_body(struct request *request)
+static void end_wait_of_body(struct request *request, bool is_refused)
 {
     void *kept = TAKE(request->kept);
     struct bytes body = request->raw;
     request->raw = BYTES_NONE;
     request_count_as(request, CREDIT_TAKEN);
     request_input_fn *serve = TAKE(request->serve_body);
-    if (has_waited_in_vain(request))
+    if (is_refused)
+        request_refuse_body(request, ERR_REQUEST_TOO_MANY_REQUESTS);
+    else if (has_waited_in_vain(request))
         request_fail(request, ERR_CONTEXT_DEADLINE);
     else
         serve(request, body);
@@ -357,6 +359,11 @@ void calls_admit_waiting(struct front *self)
     if (!turns_empty(&self->admission.turns))
         note_progress(self);
     struct request *request;
+    while ((request = admission_take_excess_body(self))) {
+        struct front_conn *conn = request->conn;
+        end_wait_of_body(request, true);
+        client_conn_has_output(&conn->base);
+    }
     while ((request = admission_next(self)) && !front_is_late(self)) {
         has_admitted = true;
         struct front_conn *conn = request->conn;
@@ -365,7 +372,7 @@ void calls_admit_waiting(struct front *self)
             rpc_call_resume(request->call);
             serve_message(request, request->raw);
         } else {
-            serve_waiting_body(request);
+            end_wait_of_body(request, false);
         }
         client_conn_has_output(&conn->base);
     }

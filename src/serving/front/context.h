@@ -30,10 +30,12 @@ struct front_conn {
     struct fetcher fetcher; /* for the messages that it sends from the store */
     unsigned request_count; /* CREDIT_WAITS or CREDIT_TAKEN */
     size_t request_bytes;
-    size_t unread_bytes; /* CREDIT_UNREAD */
-    size_t loan_bytes;   /* asked of window_loans.h */
+    size_t unread_bytes;  /* CREDIT_UNREAD */
+    size_t resting_bytes; /* CREDIT_RESTS */
+    size_t loan_bytes;    /* asked of window_loans.h */
     unsigned queued_loan_count;
     struct turns_conn turns;
+    bool has_tls;
     bool is_http1; /* so it has one request at a time */
 };
 
@@ -57,13 +59,17 @@ struct admission_progress {
 /* The credit in use (admission.c). */
 struct admission {
     struct turns turns;     /* requests with CREDIT_WAITS */
+    struct list bodies;     /* the HTTP bodies among them, oldest first */
     unsigned request_count; /* CREDIT_TAKEN */
     size_t request_bytes;
     size_t small_bytes; /* the part of that for small messages */
     size_t waiting_bytes, waiting_body_bytes, resting_bytes;
     struct {
-        size_t requests, small_requests, request_items, waiting, waiting_bodies, resting;
-    } reported_bytes; /* to the bounds of these names */
+        size_t requests, small_requests, request_items, waiting, waiting_bodies, resting, loans,
+            connections;
+    } reported_bytes;       /* to the bounds of these names */
+    uint64_t bounds_digest; /* at this front's last bounds_rebalance */
+    unsigned tls_conn_count;
     struct window_loans loans;
     struct admission_progress progress;
     struct list line_node; /* in bounds.request_line, under its lock */

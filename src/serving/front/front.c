@@ -19,6 +19,7 @@ static bool run_input(void *ctx)
 {
     struct front *self = ctx;
     self->stage_begin_ns = clock_mono_ns();
+    admission_rebalance(self);
     bool more_input = client_conns_read(&self->conns, self->stage_begin_ns);
     to_core_flush(self);
     return more_input;
@@ -85,6 +86,7 @@ static void conn_closed(struct client_conn *base)
     while (!list_empty(&conn->requests))
         LIST_ENTRY(list_pop(&conn->requests), struct request, conn_node)->conn = NULL;
     atomic_fetch_sub(&conn->front->conn_count, 1);
+    conn->front->admission.tls_conn_count -= conn->has_tls;
     fetcher_cancel(&conn->fetcher);
     free(conn->audit_address);
     free(conn);
@@ -106,6 +108,8 @@ void front_accept(struct front *self, int fd, struct tls_session *session, enum 
     CHECK(conn);
     conn->front = self;
     conn->kind = kind;
+    conn->has_tls = session != NULL;
+    self->admission.tls_conn_count += conn->has_tls;
     list_init(&conn->requests);
     turns_conn_init(&conn->turns);
     fetcher_init(&conn->fetcher, &self->fetching, conn_fetched);
@@ -137,6 +141,7 @@ static struct rpc_limits front_limits(const struct front_config *config)
     size_t one_body = limits.body_bytes_max + IO_READ_BYTES_MAX;
     limits.bodies_bytes_max =
         config->bounds->bodies.max_bytes > one_body ? config->bounds->bodies.max_bytes : one_body;
+    limits.small_bodies_bytes_max = limits.bodies_bytes_max + limits.bodies_bytes_max / 4;
     return limits;
 }
 
@@ -176,6 +181,7 @@ err front_new(const struct front_config *config, struct front **ret_front)
     identity_init(&self->identity, &config->identity, config->bounds->token_cache_bytes);
     turns_init(&self->admission.turns);
     window_loans_init(&self->admission.loans);
+    list_init(&self->admission.bodies);
     list_init(&self->admission.line_node);
     list_init(&self->jobs);
     list_init(&self->sort_waiters);

@@ -47,10 +47,15 @@ MUST err admission_offer_body(struct request *request, struct bytes body, reques
 struct request *admission_next(struct front *front);
 /* Gives that request its credit. */
 void admission_admit(struct request *request);
+/* If bounds.waiting_bodies has shrunk below what waits: ends the wait of the newest body, which the
+ * caller must refuse. Else NULL. */
+struct request *admission_take_excess_body(struct front *front);
 /* What this front compares with bounds.waiting. */
 size_t admission_waiting_load(struct front *front);
 /* Tells the other fronts how much credit this one uses. */
 void admission_report(struct front *front);
+/* Before input is read: lets the bounds follow what is left of the common share. */
+void admission_rebalance(struct front *front);
 /* The front has admitted waiting calls, or closes: the next front in line has its turn. */
 void admission_leave_line(struct front *front);
 /* At the end of a pass: gets in line if calls wait, and wakes the front that can go on. */

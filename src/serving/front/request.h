@@ -71,7 +71,7 @@ struct request_refusal {
 };
 
 struct request {
-    struct list node; /* in the front's awaiting_leader or jobs, or in no list */
+    struct list node; /* in the front's awaiting_leader, jobs or waiting bodies, or in no list */
     struct list conn_node;
     struct large_message large;
     struct window_loan loan;

@@ -21,7 +21,7 @@ static struct loan_class *class_of(struct window_loans *self, size_t bytes)
 static bool has_room(const struct front *front, const struct loan_class *class)
 {
     const struct bounds *bounds = front->config.bounds;
-    return class->used_bytes <= bounds->loan_bytes / bounds->front_count / LOAN_CLASSES;
+    return class->used_bytes <= bounds->loans.max_bytes / bounds->front_count / LOAN_CLASSES;
 }
 
 static void lend(struct request *request)
@@ -84,6 +84,14 @@ void window_loans_release(struct request *request)
             client_conn_has_output(&request->conn->base);
     }
     request->loan.bytes = 0;
+}
+
+size_t window_loans_bytes(const struct window_loans *self)
+{
+    size_t bytes = 0;
+    for (unsigned i = 0; i < LOAN_CLASSES; i++)
+        bytes += self->classes[i].used_bytes;
+    return bytes;
 }
 
 bool window_loans_grant(struct front *front)

@@ -44,6 +44,8 @@ bool window_loans_cover(const struct request *request, size_t bytes);
 bool window_loans_ask(struct request *request, size_t bytes);
 /* The message has arrived, or its call has closed. Idempotent. */
 void window_loans_release(struct request *request);
+/* What all classes count. */
+size_t window_loans_bytes(const struct window_loans *self);
 /* In each pass. Returns true if loans are still queued: the front must then make another pass
  * soon, even without an event. */
 bool window_loans_grant(struct front *front);

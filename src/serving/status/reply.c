@@ -8,8 +8,6 @@
 
 #define REPLY_BYTES_MAX ((size_t)4 << 20)
 
-static atomic_size_t all_kept_bytes;
-
 /* The page shows bytes that users chose, and holds a token. So it may load nothing from elsewhere,
  * run no inline script or style, assign no HTML, and appear in no frame. */
 #define SECURITY_POLICY                                                                            \
@@ -69,9 +67,9 @@ static err count_kept(struct status_reply *self)
 {
     size_t growth = self->out.cap + self->cursor.cap - self->kept_bytes;
     self->kept_bytes += growth;
-    size_t all = atomic_fetch_add(&all_kept_bytes, growth) + growth;
-    size_t max_bytes = self->request->front->config.bounds->status_bytes;
-    return all > max_bytes ? ERR_REQUEST_TOO_MANY_REQUESTS : OK;
+    struct shared_bound *bound = &self->request->front->config.bounds->status;
+    size_t all = atomic_fetch_add(&bound->used_bytes, growth) + growth;
+    return all > bound->max_bytes ? ERR_REQUEST_TOO_MANY_REQUESTS : OK;
 }
 
 /* Idempotent. */
@@ -80,7 +78,7 @@ static void release(struct request *request)
     struct status_reply *self = request->data;
     buf_done(&self->out);
     buf_done(&self->cursor);
-    atomic_fetch_sub(&all_kept_bytes, self->kept_bytes);
+    atomic_fetch_sub(&request->front->config.bounds->status.used_bytes, self->kept_bytes);
     self->kept_bytes = 0;
 }
 

@@ -1,18 +1,20 @@
 #!/usr/bin/python3
-"""In a small container, HTTP bodies wait for credit as gRPC messages do, and take turns with them.
+"""In a small container, HTTP bodies wait for credit as gRPC messages do, and take turns with them. They give way to
+the bounds that share memory with them.
 
     bodies_test.py ETCD DISK_FAULT
 """
 import contextlib
 import json
 import resource
+import select
 import sys
 
 from harness.client import Client, b64, post, rpc
 from harness.cluster import Cluster
 from harness.control_groups import can_make_up_a_host, made_up_host
 from harness.faults import SYNC, Fault
-from harness.http2 import connect, http1
+from harness.http2 import DATA, END_HEADERS, HEADERS, connect, field, frame, grpc_headers, grpc_message, http1, opening
 from harness.verdict import leave, run_cases, skip
 from harness.waiting import PATIENCE_S, wait_for
 
@@ -131,6 +133,54 @@ def bodies_that_would_fill_the_container_are_refused():
         crowd.end()
 
 
+def watch(client, keys):
+    """An open stream, and how many of its watchers were made."""
+    requests = [rpc.WatchRequest(create_request=rpc.WatchCreateRequest(key=key)) for key in keys]
+    stream = client.watch.Watch(iter(requests), timeout=PATIENCE_S)
+    return stream, sum(not next(stream).canceled for _ in keys)
+
+
+def large_keys(count):
+    """Except the first, which would wait for credit."""
+    return [b"%d" % n + bytes(100000 if n else 0) for n in range(count)]
+
+
+def the_newest_bodies_give_way_to_watchers():
+    with crowded() as crowd:
+        large = []
+        for _ in range(20):
+            large += [crowd.put(b"large/%d" % (len(large) + n), value=bytes(45000)) for n in range(30)]
+            crowd.wait_read()
+        answers = select.poll()
+        answers.register(large[-1], select.POLLIN)
+        assert not answers.poll(0), "it waits"
+        stream, made = watch(crowd.client, large_keys(200))
+        assert made == 200 and stream.is_active()
+        assert status_of(large[-1]) == 429
+        crowd.end()
+        statuses = [status_of(writer) for writer in large[:-1]]
+        assert statuses[0] == 200 and statuses == sorted(statuses) and set(statuses) == {200, 429}, statuses
+        stored = crowd.client.get(b"large/", end=b"large0", keys_only=True).kvs
+        assert {kv.key for kv in stored} == {b"large/%d" % n for n in range(statuses.count(200))}
+
+
+def a_modest_watcher_passes_those_that_have_used_up_the_common_share():
+    with contained() as (member, stack, _):
+        greedy, modest = (stack.enter_context(Client(member)) for _ in range(2))
+        idle = stack.enter_context(connect(member.client))
+        heads = grpc_headers("/etcdserverpb.Watch/Watch")
+        create = grpc_message(field(1, field(1, b"k")))
+        idle.sendall(opening() + b"".join(frame(HEADERS, END_HEADERS, n, heads) + frame(DATA, 0, n, create)
+                                          for n in range(1, 8000, 2)))
+        wait_for(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 4000, "the streams are open")
+        stream, made = watch(greedy, large_keys(300))
+        assert 150 < made < 250, "watchers get 32 MiB only if they are alone: %d" % made
+        idle.sendall(b"".join(frame(HEADERS, END_HEADERS, n, heads) + frame(DATA, 0, n, create) for n in range(8001, 8400, 2)))
+        wait_for(lambda: member.calls("Watch") == 4201, "further streams have come")
+        assert member.metric("etcd_debugging_mvcc_watcher_total") < 4100 + made
+        assert watch(modest, [b"a", b"b", b"c"])[1] == 3 and stream.is_active()
+
+
 def a_stuck_cluster_fails_the_whole_queue():
     """Otherwise each few hundred would be decoded, and wait for a timeout of their own."""
     with crowded(election_ms=1000) as crowd:
@@ -146,5 +196,6 @@ if not can_make_up_a_host():
 resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
 run_cases([a_burst_waits_and_others_pass_it, a_body_that_is_given_up_is_never_written, calls_that_wait_delay_no_modest_body,
            a_crowd_takes_no_room_from_large_bodies, bodies_that_would_fill_the_container_are_refused,
+           the_newest_bodies_give_way_to_watchers, a_modest_watcher_passes_those_that_have_used_up_the_common_share,
            a_stuck_cluster_fails_the_whole_queue])
 leave(0)

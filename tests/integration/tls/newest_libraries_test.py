@@ -13,7 +13,8 @@ from harness.verdict import leave, skip
 # The least versions, by environment. In a single one, curl and nghttp2 would hold OpenSSL back.
 PACKAGES = {"tools": {"gcc": "16", "openssl": "4.0", "protobuf-c": "1.5.2"},
             "http": {"libnghttp2": "1.68", "libcurl": "8.23"}}
-TESTS = """rpc-call rpc-data_source rpc-flood rpc-formats rpc-http1 rpc-http2 rpc-pings rpc-real-clients rpc-window
+TESTS = """rpc-bad_calls rpc-call rpc-data_source rpc-flood rpc-formats rpc-http1 rpc-http1_fetch
+    rpc-http2 rpc-pings rpc-real-clients rpc-window
     tls-clusters tls-crowds tls-habits tls-reloading tls-settings tls-socket tls-surroundings tls-tools tls-verification
     tls-providers objects-credentials objects-mock""".split()
 

@@ -72,6 +72,8 @@ class Outcome:
     def __str__(self):
         lines = ["peak {peak_mib} MiB; {late_s:.2f} s late; {waited_s:.2f} s without a processor; "
                  "a real sync took {sync_s:.2f} s".format(**self.facts)]
+        if fills := self.facts.get("fills"):
+            lines.append(", ".join("%s %.0f MiB (%.0f %%)" % (use, mib, 100 * part) for use, (mib, part) in fills.items()))
         for row in sorted({call.row for call in self.calls}):
             calls = [call for call in self.calls if call.row == row]
             errors = collections.Counter(re.sub(r"[\d.]+:\d+", "ADDRESS", call.error)[-90:] for call in calls if call.error)

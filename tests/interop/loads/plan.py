@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 
 MODEST_DEADLINE_S = 5  # as etcdctl's
 AT_ONCE_BYTES_MAX = 400_000_000  # of one greedy client
-WINDOW_BYTES = 64 << 10
 MILD_BYTES = 32_000_000  # twice a member's window of writes in flight
 
 
@@ -23,7 +22,8 @@ class Printable:
 @dataclass(frozen=True, repr=False)
 class Greedy(Printable):
     """The size of a "put" is the bytes of its value, and that of a "txn" the number of its puts. An "oversized"
-    transaction has so many comparisons in one list, and a "nested" one in lists that are each short enough."""
+    transaction has so many comparisons in one list, and a "nested" one in lists that are each short enough.
+    A "list" reads so many values of 1 KB, a "sort" sorts so many keys, and a "watch" has so many watchers."""
     kind: str
     size: int
     connections: int = 1
@@ -32,6 +32,8 @@ class Greedy(Printable):
     json: bool = False
     login: bool = True  # if the cluster has users
     repeats: bool = True  # each answered call is followed by another; otherwise there is one burst
+    stalls: str = ""  # its connections stop "sending" within their requests, or stop "reading"
+    late: bool = False  # it begins when the others have filled Plan.fills_first
 
     @property
     def is_oversized(self):
@@ -62,6 +64,9 @@ class Plan(Printable):
     hung: str = ""  # the "disk" or the "process" of member 2
     users: bool = False
     role_changes: tuple = ()  # when a role is added
+    tls: bool = False  # for clients
+    # A bound on memory, by its label in the metrics. Modest clients begin when that one and then all have been full.
+    fills_first: str = ""
 
     @property
     def greedy_by_name(self):
@@ -69,16 +74,6 @@ class Plan(Printable):
 
     def must_refuse(self, client):
         return client.is_oversized or (self.users and not client.login)
-
-    @property
-    def excess_mib(self):
-        """By so much a member may exceed its memory limit: the bounds on gRPC crowds and on HTTP bodies do not fit it
-        together (docs/reference/limits.md). A third of the limit is left for the crowd."""
-        if not any(client.json for client in self.greedy):
-            return 0
-        read_mib = sum(client.connections * min(client.message_bytes, WINDOW_BYTES)
-                       for client in self.greedy if not client.json) / (1 << 20)
-        return read_mib if 0 < self.memory_mib < 3 * read_mib else 0
 
     def milder(self):
         """Without what must make no difference to a modest client (docs/reference/limits.md): a hung minority, the
@@ -115,7 +110,7 @@ def draw_burst(pick):
 
 def draw_oversized(pick):
     json = pick([False, False, True])
-    largest = 200_000 if json else 400_000  # more would be refused for their bytes alone
+    largest = 200_000 if json else 250_000  # more would be refused for their bytes alone
     return Greedy(pick(["oversized", "nested"]), pick([1000, 50_000, largest, largest]), pick([1, 6, 24, 24]), 1, 120, json)
 
 
@@ -145,7 +140,31 @@ def generate(seed):
             plan = replace(plan, seconds=11)  # the leader stops sending to that member only after a full window
     if users:
         plan = replace(plan, role_changes=pick([(), (1,), (1,), tuple(range(1, plan.seconds, 2))]))
+    if plan.memory_mib == 128 and pick([True] + [False] * 3):
+        mixed = everything(128, pick(["", "arriving_large", "queued_bodies", "watchers"]))
+        plan = replace(plan, greedy=mixed.greedy, fills_first=mixed.fills_first, tls=pick([False, True]))
     return plan
+
+
+def everything(memory_mib, fills_first="", **changes):
+    """Loads every bound on memory. The clients of `fills_first` and the uploads get a head start, in which they take
+    what they can. The streams stay just below their bound, where a modest client would be refused too."""
+    scale, bodies = memory_mib // 128, 900 if fills_first == "queued_bodies" else 400
+    crowds = {
+        "arriving_large": (Greedy("put", 60_000, 10 * scale, 16, stalls="sending"),
+                           Greedy("put", 1_400_000, 14 * scale, stalls="sending"),
+                           Greedy("put", 1_400_000, 4 * scale, json=True, stalls="sending")),
+        "queued_requests": (Greedy("put", 60_000, 250 * scale, deadline=120), Greedy("put", 500_000, 8, 30, 120),
+                            Greedy("txn", 128, 8, 100, 120)),
+        "queued_bodies": (Greedy("put", 45_000, bodies * scale, deadline=120, json=True),
+                          Greedy("put", 500_000, 30 * scale, deadline=120, json=True)),
+        "watchers": (Greedy("watch", 2000, 8, 2 * scale), Greedy("watch", 1, 8, 800 * scale)),
+        "responses": (Greedy("watch", 1, 40 * scale, stalls="reading"), Greedy("list", 2000, 20 * scale, 4, stalls="reading"),
+                      Greedy("list", 2000, 20 * scale, json=True, stalls="reading"), Greedy("sort", 30_000, 4, 3 * scale)),
+    }
+    greedy = tuple(replace(client, late=bool(fills_first) and bound not in (fills_first, "arriving_large"))
+                   for bound, clients in crowds.items() for client in clients)
+    return replace(Plan(greedy, memory_mib=memory_mib, sync_ms=50, fills_first=fills_first), **changes)
 
 
 # Small plans for what seeds have found. A seed would play another plan after each change of generate().
@@ -157,6 +176,13 @@ NAMED = {
     "hung-follower": Plan((Greedy("put", 500_000, calls=64, deadline=120),), 10, members=3, link_mbit=20, hung="disk"),
     "json-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120, json=True),), memory_mib=128, sync_ms=200),
     "grpc-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120),), memory_mib=128, sync_ms=200),
+    "everything-128": everything(128, "watchers"),
+    "everything-128-bodies": everything(128, "queued_bodies"),
+    "everything-128-tls": everything(128, "watchers", fronts=8, tls=True),
+    "everything-128-threads": everything(128, "queued_bodies", fronts=32),
+    "everything-128-cluster": everything(128, "watchers", members=3, hung="disk"),
+    "everything-512": everything(512, "watchers", fronts=8),
+    "everything-512-tls": everything(512, "queued_bodies", fronts=32, tls=True),
     "oversized": Plan((Greedy("oversized", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
     "nested": Plan((Greedy("nested", 400_000, 6, login=False),), 2, fronts=6, memory_mib=256, users=True),
 }
@@ -164,4 +190,4 @@ NAMED = {
 
 def plan_of(text):
     """A seed, a key of NAMED, or a plan as it is printed."""
-    return generate(int(text)) if text.isdigit() else NAMED.get(text) or eval(text, {"Plan": Plan, "Greedy": Greedy})
+    return generate(int(text)) if text.isdigit() else NAMED.get(text) or eval(text, {"Plan": Plan, "Greedy": Greedy, "everything": everything})

@@ -18,6 +18,7 @@ import threading
 import time
 from pathlib import Path
 
+from filling import Filling
 from outcome import calls_in, wrong_answers
 from plan import MODEST_DEADLINE_S, plan_of
 
@@ -31,6 +32,7 @@ from harness.waiting import wait_for
 PREFIX = "loads"
 STEP_S = 0.05
 PROBE_EVERY_S = 0.5
+FILLING_SYNC_MS = 1000  # so that the queues hardly drain
 
 
 class Host(FarMember):
@@ -38,7 +40,7 @@ class Host(FarMember):
         super().__init__(cluster, number, server, PREFIX)
         self.log_path, self.dir = str(folder / (self.name + ".log")), str(folder / (self.name + ".data"))
         self.syncs = disks.SlowSyncs(self, slow_sync)
-        self.group = None
+        self.group, self.called_at = None, self.client
 
     def inside(self):
         """The words before a command on this host. `ip netns exec` would hide the control groups."""
@@ -46,6 +48,11 @@ class Host(FarMember):
 
     def args(self):
         return self.inside() + Member.args(self)
+
+    def serve_tls(self):
+        """On a second port, so that the stage's own calls need none."""
+        self.called_at = self.client.replace(":2379", ":2378")
+        self.flags = ["--auto-tls", "--listen-client-urls=http://%s,https://%s" % (self.client, self.called_at)]
 
     def limit(self, limit_bytes, is_enforced):
         if is_enforced:
@@ -105,11 +112,13 @@ class Stage:
         self.most_mib = 0  # that a member may take; 0: not checked
 
     def prepare(self, is_enforced):
-        self.most_mib = self.plan.memory_mib + self.plan.excess_mib if is_enforced else 0
+        self.most_mib = self.plan.memory_mib if is_enforced else 0
         for member in self.members:
             member.environment["CORACLE_FRONTS"] = str(self.plan.fronts)
+            if self.plan.tls:
+                member.serve_tls()
             if self.plan.memory_mib:
-                member.limit(self.plan.memory_mib << 20, is_enforced and not self.plan.excess_mib)
+                member.limit(self.plan.memory_mib << 20, is_enforced)
         self.cluster.start()
         wait_for(lambda: put_leader_first(self.members), "a leader")
         if self.plan.users:
@@ -121,7 +130,7 @@ class Stage:
         """It runs on its member's host, so that its bytes do not pass the switch."""
         member = self.members[number]
         return Actor(*member.inside(), foreign.program("go-loads"),
-                     json.dumps({"address": member.client, "token": self.tokens["app"], **clients}))
+                     json.dumps({"address": member.called_at, "tls": self.plan.tls, "token": self.tokens["app"], **clients}))
 
     def inflict(self, plan):
         self.links.set_all(plan.members, kbit=1000 * plan.link_mbit)
@@ -131,7 +140,7 @@ class Stage:
             self.members[2].syncs.take(HUNG_MS)
         self.members[-1].signal(signal.SIGSTOP if plan.hung == "process" else signal.SIGCONT)
 
-    def play(self):
+    def play(self, is_subject):
         plan, probe = self.plan, DiskProbe(self.folder / "probe")
         greedy = self.actor(plan.greedy_at, greedy=[
             dataclasses.asdict(client) | {"name": name} for name, client in plan.greedy_by_name.items()])
@@ -139,10 +148,15 @@ class Stage:
                                                     "roleChanges": plan.role_changes, "rootToken": self.tokens["root"]})
         self.inflict(plan)
         probe.start()
-        waited_s = [member.waited_s() for member in self.members]
         greedy.cue()
+        filling = Filling(self.members[plan.greedy_at], plan)
+        if plan.fills_first:
+            self.inflict(dataclasses.replace(plan, sync_ms=FILLING_SYNC_MS))
+            filling.run(greedy.cue, is_subject)
+            self.inflict(plan)
+        waited_s = [member.waited_s() for member in self.members]
         modest.cue()
-        late_s = peak_kib = 0
+        late_s, peak_kib = 0, filling.peak_kib
         while not modest.has_spoken():
             due = time.monotonic() + STEP_S
             time.sleep(STEP_S)
@@ -152,7 +166,7 @@ class Stage:
         waited_s = max(0, *(member.waited_s() - before for member, before in zip(self.members, waited_s)))
         greedy.cue()
         return {"journal": modest.journal() + greedy.journal(), "late_s": late_s, "waited_s": waited_s,
-                "sync_s": sync_s, "peak_mib": peak_kib >> 10}
+                "sync_s": sync_s, "peak_mib": peak_kib >> 10, "fills": filling.most}
 
     def stored_versions(self):
         """None while the members are still busy with the load's remains."""
@@ -169,7 +183,7 @@ class Stage:
             if member.group and memory.has_killed(member.group):
                 member.may_exit(-signal.SIGKILL)
                 fail("member %d was killed for exceeding %d MiB" % (number, self.plan.memory_mib))
-        if 0 < self.most_mib < facts["peak_mib"]:  # the machine has swap, or the plan an excess
+        if 0 < self.most_mib < facts["peak_mib"]:  # the machine has swap
             fail("a member took %d of %d MiB" % (facts["peak_mib"], self.most_mib))
         if self.all_alive():
             for answer in sorted(set(wrong_answers(self.plan, calls_in(facts["journal"]), dict(versions)))):
@@ -187,7 +201,7 @@ def main(plan, server, switch, slow_sync, folder, limit, role):
     begin_stage()
     with contextlib.closing(Stage(plan_of(plan), server, switch, slow_sync, Path(folder))) as stage:
         stage.prepare(limit == "enforced")
-        facts = stage.play()
+        facts = stage.play(role == "subject")
         Path(folder, "outcome").write_text(json.dumps(facts))
         if role == "subject":
             stage.check(facts)

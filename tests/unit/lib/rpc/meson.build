@@ -1,6 +1,6 @@
 # unit tests of src/lib/rpc
 rpc_pair = static_library('rpc_pair', 'pair.c', 'pages.c', 'raw.c', dependencies: [rpc_dep, cmocka_dep])
-foreach name : ['call', 'flood', 'formats', 'http1', 'http2', 'data_source', 'pings', 'window']
+foreach name : ['bad_calls', 'call', 'flood', 'formats', 'http1', 'http1_fetch', 'http2', 'data_source', 'pings', 'window']
   test('rpc-' + name, executable('rpc_' + name + '_test', name + '_test.c',
     link_with: rpc_pair, dependencies: [rpc_dep, cmocka_dep]), suite: 'unit', timeout: 120)
 endforeach

@@ -17,34 +17,52 @@ static char manual[64 << 10];
 static const uint64_t limits[] = {128 * MIB, 512 * MIB, 4096 * MIB, UINT64_MAX};
 #define LIMIT_COUNT (sizeof(limits) / sizeof(limits[0]))
 
-static void expect_row(const char *name, const uint64_t *bytes)
+struct cell {
+    uint64_t sure_bytes, bytes;
+};
+
+static unsigned mib_of(uint64_t bytes)
 {
-    char row[256];
-    size_t len = (size_t)snprintf(row, sizeof(row), "\n| %s |", name);
-    for (unsigned i = 0; i < LIMIT_COUNT && len < sizeof(row); i++) {
-        if (bytes[i] == SIZE_MAX)
-            len += (size_t)snprintf(row + len, sizeof(row) - len, " no bound |");
-        else
-            len += (size_t)snprintf(row + len, sizeof(row) - len, " %u |",
-                                    (unsigned)((bytes[i] + MIB / 2) / MIB));
+    return (unsigned)((bytes + MIB / 2) / MIB);
+}
+
+static bool has_row(const char *name, const struct cell *cells)
+{
+    struct buf AUTO(buf_done) row = {0};
+    assert_true(err_ok(buf_printf(&row, "\n| %s |", name)));
+    for (const struct cell *cell = cells; cell < cells + LIMIT_COUNT; cell++) {
+        unsigned sure = mib_of(cell->sure_bytes), most = mib_of(cell->bytes);
+        assert_true(err_ok(cell->bytes == SIZE_MAX ? buf_printf(&row, " no bound |")
+                           : sure == most          ? buf_printf(&row, " %u |", most)
+                                                   : buf_printf(&row, " %u to %u |", sure, most)));
     }
-    if (!strstr(manual, row))
-        fail_msg("the manual lacks this row:%s", row);
+    if (memmem(manual, strlen(manual), row.data, row.len))
+        return true;
+    print_error("the manual lacks this row:%.*s\n", (int)row.len, (const char *)row.data);
+    return false;
 }
 
 static void the_manual_states_each_share_and_the_total(void **state)
 {
-    uint64_t totals[LIMIT_COUNT] = {0}, bytes[LIMIT_COUNT];
+    struct cell cells[LIMIT_COUNT];
     struct bound_share share;
+    bool has_all = true;
     for (unsigned number = 0; bounds_share(number, 0, &share); number++) {
         for (unsigned i = 0; i < LIMIT_COUNT; i++) {
             assert_true(bounds_share(number, limits[i], &share));
-            bytes[i] = share.bytes;
-            totals[i] += share.bytes == SIZE_MAX ? 0 : share.bytes;
+            cells[i] = (struct cell){share.sure_bytes, share.bytes};
         }
-        expect_row(share.purpose, bytes);
+        has_all &= has_row(share.purpose, cells);
     }
-    expect_row("**total**", totals);
+    for (unsigned i = 0; i < LIMIT_COUNT; i++)
+        cells[i].sure_bytes = cells[i].bytes = bounds_total(limits[i]);
+    assert_true(has_row("**total**", cells) && has_all);
+}
+
+static void clients_get_two_thirds_of_a_container(void **state)
+{
+    for (uint64_t memory = 128 * MIB; memory <= 65536 * MIB; memory += memory / 8)
+        assert_true(bounds_total(memory) <= memory / 3 * 2);
 }
 
 static uint64_t sum_of_main_bounds(unsigned fronts, uint64_t memory_bytes)
@@ -54,9 +72,10 @@ static uint64_t sum_of_main_bounds(unsigned fronts, uint64_t memory_bytes)
     assert_true(b.conn_request_bytes > 0 && b.conn_request_bytes < b.requests.max_bytes);
     /* Uploads get an eighth of the memory besides. */
     uint64_t large_bytes =
-        b.large.max_bytes + b.large.aside_bytes_max - MIN(memory_bytes / 8, 64 * MIB);
+        b.large.granted.max_bytes + b.large.aside.max_bytes - MIN(memory_bytes / 8, 64 * MIB);
     return b.resting.max_bytes + b.unsent.max_bytes + b.arriving.max_bytes + b.bodies.max_bytes +
-           b.requests.max_bytes + b.waiting.max_bytes + large_bytes + b.sort_bytes;
+           b.requests.max_bytes + b.waiting.max_bytes + large_bytes +
+           bounds_fit(256 * MIB, memory_bytes);
 }
 
 static void more_fronts_get_no_more_memory(void **state)
@@ -131,7 +150,7 @@ static void several_of_the_largest_uploads_fit_a_small_container(void **state)
 {
     struct bounds b;
     bounds_init(&b, 6, 128 * MIB);
-    assert_true(b.large.max_bytes >= 5 * (3 * MIB / 2));
+    assert_true(b.large.granted.max_bytes >= 5 * (3 * MIB / 2));
 }
 
 int main(int argc, char **argv)
@@ -146,6 +165,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(several_of_the_largest_uploads_fit_a_small_container),
         cmocka_unit_test(more_fronts_get_no_more_memory),
         cmocka_unit_test(the_manual_states_each_share_and_the_total),
+        cmocka_unit_test(clients_get_two_thirds_of_a_container),
         cmocka_unit_test(the_main_bounds_shrink_to_half_of_a_container),
         cmocka_unit_test(many_fronts_fit_a_container_too),
         cmocka_unit_test(many_fronts_keep_no_more_than_eight),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"slices"
@@ -33,6 +34,8 @@ type greedy struct {
 	Size, Connections, Calls int
 	Deadline                 float64
 	JSON, Login, Repeats     bool
+	Late                     bool
+	Stalls                   string
 
 	senders  []func(context.Context, net.Buffers) error // one for each connection
 	shared   []byte                                     // the end of every request
@@ -84,6 +87,10 @@ func (g *greedy) sharedPart() proto.Message {
 		return comparisons(g.Size)
 	case "nested":
 		return nested(g.Size)
+	case "list", "sort":
+		return g.rangeRequest()
+	case "watch":
+		return g.watchRequest()
 	}
 	panic(g.Kind)
 }
@@ -113,20 +120,30 @@ func (g *greedy) request() (string, net.Buffers) {
 
 func (g *greedy) newSender() func(context.Context, net.Buffers) error {
 	path, method := "kv/txn", pb.KV_Txn_FullMethodName
-	if g.Kind == "put" {
+	switch g.Kind {
+	case "put":
 		path, method = "kv/put", pb.KV_Put_FullMethodName
+	case "list", "sort":
+		path, method = "kv/range", pb.KV_Range_FullMethodName
 	}
 	if g.JSON {
-		client := &http.Client{Transport: &http.Transport{}}
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: anyCertificate,
+			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return g.dial(ctx, address) }}}
 		return func(ctx context.Context, body net.Buffers) error { return post(ctx, client, path, body) }
 	}
-	conn := connect()
+	conn := connect(grpc.WithContextDialer(g.dial))
+	if g.Kind == "watch" {
+		return func(ctx context.Context, _ net.Buffers) error { return g.watch(ctx, conn) }
+	}
 	return func(ctx context.Context, message net.Buffers) error {
-		return conn.Invoke(ctx, method, message, nil, grpc.ForceCodecV2(encoded{}))
+		return conn.Invoke(ctx, method, message, nil, grpc.ForceCodecV2(encoded{}), grpc.MaxCallRecvMsgSize(math.MaxInt32))
 	}
 }
 
 func (g *greedy) prepare() {
+	if g.Kind == "list" || g.Kind == "sort" {
+		g.storeKeys()
+	}
 	if g.JSON {
 		var compact bytes.Buffer // protojson adds blanks at random
 		if err := json.Compact(&compact, must(protojson.Marshal(g.sharedPart()))); err != nil {
@@ -150,7 +167,8 @@ func (g *greedy) begin() {
 	if g.Repeats {
 		lifetime = play
 	}
-	pause := duration(max(float64(len(g.shared))/bytesPerSecond, 1.0/callsPerSecond))
+	pause := duration(max(float64(g.callBytes())/bytesPerSecond, 1.0/callsPerSecond))
+	first := time.Now()
 	for _, send := range slices.Repeat(g.senders, g.Calls) {
 		running.Go(func() {
 			for play.Err() == nil {
@@ -159,7 +177,7 @@ func (g *greedy) begin() {
 				if !g.Repeats {
 					return
 				}
-				sleepUntil(start.Add(time.Duration(g.repeated.Add(1)) * pause))
+				sleepUntil(first.Add(time.Duration(g.repeated.Add(1)) * pause))
 			}
 		})
 	}

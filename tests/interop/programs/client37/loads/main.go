@@ -3,9 +3,9 @@
 //
 //	loads PLAN
 //
-// It connects, says "ready", and begins with the first line that it reads. Greedy clients cancel
-// their calls at the second line, but a burst gets burstGrace to finish. Modest clients end by
-// themselves. Then it prints a line for each call:
+// It connects, says "ready", and begins with the first line that it reads. Late clients, if there
+// are any, begin with the next. Greedy clients cancel their calls at the last line, but a burst gets
+// burstGrace to finish. Modest clients end by themselves. Then it prints a line for each call:
 //
 //	ROW  KEY  BEGAN  ENDED  ERROR
 //
@@ -16,6 +16,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 )
@@ -39,6 +41,7 @@ const burstGrace = 20 * time.Second
 
 var plan struct {
 	Address string
+	TLS     bool
 	Token   string // empty if the cluster has no users
 	Greedy  []*greedy
 	Modest  *modest
@@ -75,9 +78,16 @@ func sleepUntil(moment time.Time) {
 
 func newKey(prefix string) string { return fmt.Sprintf("/once/%s%d", prefix, keyCount.Add(1)) }
 
-func connect() *grpc.ClientConn {
-	conn := must(grpc.NewClient("passthrough:///"+plan.Address, grpc.WithDisableRetry(),
-		grpc.WithTransportCredentials(insecure.NewCredentials())))
+// The member has made its own certificate.
+var anyCertificate = &tls.Config{InsecureSkipVerify: true}
+
+func connect(options ...grpc.DialOption) *grpc.ClientConn {
+	security := insecure.NewCredentials()
+	if plan.TLS {
+		security = credentials.NewTLS(anyCertificate)
+	}
+	conn := must(grpc.NewClient("passthrough:///"+plan.Address,
+		append(options, grpc.WithDisableRetry(), grpc.WithTransportCredentials(security))...))
 	conn.Connect()
 	for state := conn.GetState(); state != connectivity.Ready; state = conn.GetState() {
 		if state == connectivity.TransientFailure {
@@ -101,7 +111,11 @@ func post(ctx context.Context, client *http.Client, path string, body net.Buffer
 	for _, part := range body {
 		length += len(part)
 	}
-	request := must(http.NewRequestWithContext(ctx, "POST", "http://"+plan.Address+"/v3/"+path, &body))
+	scheme := "http://"
+	if plan.TLS {
+		scheme = "https://"
+	}
+	request := must(http.NewRequestWithContext(ctx, "POST", scheme+plan.Address+"/v3/"+path, &body))
 	request.ContentLength = int64(length)
 	if sent, _ := metadata.FromOutgoingContext(ctx); sent != nil {
 		request.Header["Authorization"] = sent.Get("token")
@@ -111,11 +125,11 @@ func post(ctx context.Context, client *http.Client, path string, body net.Buffer
 		return err
 	}
 	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
 	if answer.StatusCode != http.StatusOK {
+		text, _ := io.ReadAll(answer.Body)
 		return fmt.Errorf("HTTP %d: %s", answer.StatusCode, text)
 	}
-	return err
+	return errorOf(io.Copy(io.Discard, answer.Body))
 }
 
 // record makes one call, and notes its outcome. A deadline of 0 is none.
@@ -153,7 +167,18 @@ func main() {
 	must(input.ReadString('\n'))
 
 	start = time.Now()
+	var late []*greedy
 	for _, g := range plan.Greedy {
+		if g.Late {
+			late = append(late, g)
+		} else {
+			g.begin()
+		}
+	}
+	if late != nil {
+		must(input.ReadString('\n'))
+	}
+	for _, g := range late {
 		g.begin()
 	}
 	if plan.Modest != nil {

@@ -79,7 +79,7 @@ func renewer() func(context.Context, string) error {
 }
 
 func jsonPutter(size int) func(context.Context, string) error {
-	client := &http.Client{Transport: &http.Transport{}}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: anyCertificate}}
 	return func(ctx context.Context, key string) error {
 		body := must(json.Marshal(map[string][]byte{"key": []byte(key), "value": bytes.Repeat([]byte("v"), size)}))
 		return post(ctx, client, "kv/put", net.Buffers{body})
