@@ -67,6 +67,9 @@ func files(of shape) func(*rig) {
 		g.once("etcdutl snapshot status", nothing, func(s *side) int { return s.tool("etcdutl", "snapshot", "status", s.snapshot()) })
 		g.once("etcdutl hashkv", copied, func(s *side) int { return s.tool("etcdutl", "hashkv", "copy.db") })
 		g.once("etcdutl defrag of etcd's directory", (*side).restoreAsEtcd, func(s *side) int { return s.tool("etcdutl", "defrag", "--data-dir", "etcds") })
+		g.once("etcdutl migrate of etcd's directory", (*side).restoreAsEtcd, func(s *side) int {
+			return s.tool("etcdutl", "migrate", "--data-dir", "etcds", "--target-version", "3.6", "--force")
+		})
 		g.floor("import from etcd", (*side).restoreAsEtcd, func(s *side) { s.start(s.member("etcds")); s.halt(s.member("etcds")) })
 		g.floor("etcdutl export", func(s *side) { s.copy(s.restored().name, "etcds") }, func(s *side) { s.tool("etcdutl", "export", "--data-dir", "etcds") })
 		g.once("etcdutl snapshot restore, both for etcd", func(s *side) { s.remove("etcds") }, func(s *side) int {
@@ -178,7 +181,7 @@ func backups(of shape) func(*rig) {
 				s.archive(of)
 			}
 		}))
-		for _, line := range []string{"verify archive --temp-dir .", "history archive /m/ --prefix", "snapshot archive copy.db", "drill archive --temp-dir ."} {
+		for _, line := range []string{"compare archive", "verify archive --temp-dir .", "history archive /m/ --prefix", "snapshot archive copy.db", "drill archive --temp-dir ."} {
 			args := strings.Fields(line)
 			g.floor("etcd-backup "+args[0], func(s *side) { s.remove("copy.db") }, func(s *side) { s.tool("etcd-backup", append(args, "--endpoints", s.addr)...) })
 		}
