@@ -97,6 +97,8 @@ size_t window_loans_bytes(const struct window_loans *self)
 bool window_loans_grant(struct front *front)
 {
     struct window_loans *self = &front->admission.loans;
+    if (front->config.bounds->window_bytes == SIZE_MAX) /* no window is small */
+        return false;
     while (!list_empty(&self->arriving)) {
         struct window_loan *oldest = &request_at(self->arriving.next)->loan;
         if (io_loop_now_ms(front->config.loop) < oldest->granted_ms + SLOW_MS)
