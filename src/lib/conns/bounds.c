@@ -40,7 +40,8 @@
 /* Parts of the memory limit for the windows of the first connections, and for loans to the rest. */
 #define WINDOWS_PARTS 16
 #define LOANS_PARTS   8
-#define SORT_PARTS    64
+/* Likewise for sorting. */
+#define SORT_PARTS 64
 
 /* The common share, in 32nds of the memory limit. Each bound that draws on it fits into it. */
 #define COMMON_PORTIONS 9
