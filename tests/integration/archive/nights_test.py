@@ -220,7 +220,7 @@ def sixty_nights(member):
             missed += [night] * bool(site.night(status=None).returncode)
             assert len(before - set(site.files())) <= (0 if night in missed else 2)
             assert site.metric(LOST) == min(night, 14) - len(site.files())
-    assert set(missed) <= taken.keys(), missed
+    assert set(missed) <= taken.keys() - {27}, missed
 
 
 @both_kinds
