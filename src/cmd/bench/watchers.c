@@ -7,8 +7,6 @@
 
 #include <stdlib.h>
 
-/* Numbers of fields: proto/etcdserverpb.proto and mvccpb.proto. */
-
 struct watch_stream {
     struct watchers *watchers;
     struct rpc_client_call *call;

@@ -10,7 +10,7 @@
 #define VALUES_SPARE_BYTES   65536
 #define FILL_VALUE_BYTES_MAX (1 << 20)
 
-/* Numbers of fields and enums: proto/etcdserverpb.proto. */
+/* Of Compare.CompareResult. */
 enum { COMPARE_LESS = 2 };
 
 /* No key has so many versions. */

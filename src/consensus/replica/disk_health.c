@@ -15,7 +15,7 @@
 
 /* Few entries follow an alarm, because writes are refused before they reach the log. */
 enum { RECALL_ENTRIES_MAX = 5000, RECALL_BYTES_MAX = 64 << 20 };
-/* Of InternalRaftRequest, its header and its AlarmRequest. */
+/* Of AlarmRequest. */
 enum { ACTION_ACTIVATE = 1, ACTION_DEACTIVATE = 2 };
 
 bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)

@@ -18,8 +18,6 @@
 
 #include <stdlib.h>
 
-/* Fields of InternalRaftRequest. */
-
 /* ── Range ──────────────────────────────────────────────────────────────────────────────────── */
 
 /* RangeResponse without its header: walk, more, count. */

@@ -18,7 +18,6 @@
 
 #include <stdlib.h>
 
-/* Fields of InternalRaftRequest. */
 /* Leases or keys that one slice lists. */
 enum { LIST_BUDGET = 1000 };
 /* This many bytes of key cost as much budget as one key. */

@@ -14,8 +14,6 @@
 
 #include <stdlib.h>
 
-/* Fields of InternalRaftRequest. */
-
 /* A look is short, as each node that it ends takes the core some microseconds. */
 #define LOOK_MS       100
 #define IDLE_LOOK_MS  2000

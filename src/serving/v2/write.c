@@ -25,7 +25,6 @@
 
 #include <stdlib.h>
 
-/* Fields of InternalRaftRequest. */
 /* Plans that others' writes spoil before a request is given up. */
 #define TRIES_MAX 1000
 #define TTL_MAX_S UINT64_C(9000000000)
