@@ -11,15 +11,14 @@ const struct flag defrag_flags[] = {
     {0},
 };
 
-int etcdutl_rewrite(struct ctl *ctl, const char *data_dir, const char *storage_version)
+static int rewrite(struct ctl *ctl, const char *data_dir)
 {
     char before_text[SIZE_TEXT_MAX], after_text[SIZE_TEXT_MAX];
     uint64_t before, after;
     const char *why = NULL;
     const struct rewrite_options options = {
         .data_dir = data_dir,
-        .lock_timeout_ms = (uint64_t)(ctl->options.command_timeout_ns / NS_PER_MS),
-        .storage_version = storage_version};
+        .lock_timeout_ms = (uint64_t)(ctl->options.command_timeout_ns / NS_PER_MS)};
     err e = rewrite_run(&options, &ctl->arena, &before, &after, &why);
     if (e.code)
         return ctl_fail(err_is(e, ERR_LOCKED) ? ETCDUTL_LOCKED : CTL_ERROR, "%s", why);
@@ -43,7 +42,7 @@ int etcdutl_run_defrag(struct ctl *ctl, const void *opaque, struct strings args)
     int code = CTL_OK;
     TOOL_LOG(LOG_CONSOLE, LOG_INFO, "defragmenting", LOG_STR("path", options->data_dir));
     if (kind == DATA_DIR_OF_ETCD)
-        code = etcdutl_rewrite(ctl, options->data_dir, NULL);
+        code = rewrite(ctl, options->data_dir);
     else
         (void)fprintf(
             stderr,

@@ -1,9 +1,11 @@
 #include "etcdutl/etcdutl.h"
 
+#include "base/clock.h"
 #include "base/etcd_version.h"
 #include "offline/rewrite.h"
 #include "offline/snapshot_file.h"
 #include "state/members.h"
+#include "state/snapshot_load.h"
 #include "tool/tool_log.h"
 
 static const struct cluster_version oldest = {3, 5};
@@ -46,15 +48,18 @@ static int target_of(const char *text, bool force, struct cluster_version *ret_v
     return CTL_OK;
 }
 
+/* False also if the file is damaged, which the change then reports. */
 static bool store_has_version(struct ctl *ctl, const char *data_dir, const char *version)
 {
     struct snapshot_file file;
-    struct snapshot_status status;
+    struct bytes stored = BYTES_NONE;
     const char *why, *path = arena_printf(&ctl->arena, "%s/member/snap/db", data_dir);
-    if (snapshot_file_open(&file, path, &ctl->arena, &why).code)
-        return false; /* the rewrite reports it */
-    bool has = err_ok(snapshot_file_status(&file, &status, &why)) &&
-               bytes_equal(status.version, bytes_str(version));
+    if (snapshot_file_glance(&file, path, &ctl->arena, &why).code)
+        return false;
+    (void)bolt_bucket_find(&file.bolt, BYTES_LIT("meta"), BYTES_LIT("storageVersion"), &stored);
+    bool has = bytes_equal(stored, bytes_str(version)) &&
+               err_ok(bolt_file_check(&file.bolt, NULL)) &&
+               err_ok(snapshot_facts_read(&file.bolt, &(struct snapshot_facts){0}, NULL));
     snapshot_file_close(&file);
     return has;
 }
@@ -93,9 +98,12 @@ int etcdutl_run_migrate(struct ctl *ctl, const void *opaque, struct strings args
                         "the log may hold entries that %s cannot read, and is not looked at: "
                         "--force passes over that",
                         options->target);
-    code = etcdutl_rewrite(ctl, options->data_dir, stored);
-    if (code)
-        return code;
+    const struct rewrite_options rewrite = {
+        .data_dir = options->data_dir,
+        .lock_timeout_ms = (uint64_t)(ctl->options.command_timeout_ns / NS_PER_MS)};
+    err e = rewrite_version(&rewrite, stored, &ctl->arena, &why);
+    if (e.code)
+        return ctl_fail(err_is(e, ERR_LOCKED) ? ETCDUTL_LOCKED : CTL_ERROR, "%s", why);
     if (cluster_version_compare(target, newest) != 0)
         TOOL_LOG(LOG_CONSOLE, LOG_WARN, "forcefully set storage version", version);
     TOOL_LOG(LOG_CONSOLE, LOG_INFO, "updated storage version", version);

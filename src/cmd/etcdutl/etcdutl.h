@@ -41,8 +41,6 @@ int etcdutl_run_salvage(struct ctl *ctl, const void *options, struct strings arg
 
 extern const struct flag defrag_flags[];
 int etcdutl_run_defrag(struct ctl *ctl, const void *options, struct strings args);
-/* Writes etcd's own store anew; returns an exit code. storage_version as in offline/rewrite.h. */
-int etcdutl_rewrite(struct ctl *ctl, const char *data_dir, const char *storage_version);
 
 struct migrate_options {
     const char *data_dir, *target;

@@ -29,6 +29,7 @@ static bool meta_read(struct bytes bytes, uint64_t page_bytes, unsigned number,
         .freelist = bytes_get_le64(meta + 32),
         .pages = bytes_get_le64(meta + 40),
         .txid = bytes_get_le64(meta + 48),
+        .meta_page = number,
     };
     return true;
 }

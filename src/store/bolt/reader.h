@@ -29,6 +29,7 @@ struct bolt_file {
     uint64_t root;
     uint64_t freelist; /* BOLT_NO_FREELIST: not stored */
     uint64_t txid;
+    unsigned meta_page; /* the one that counts: 0 or 1 */
 };
 
 /* bytes may be longer than the pages in use. */

@@ -54,7 +54,8 @@ static void leaf_clear(struct bolt_leaf *leaf)
 
 void bolt_writer_init(struct bolt_writer *self, struct buf *out)
 {
-    *self = (struct bolt_writer){.out = out, .next_page = FIRST_PAGE};
+    *self =
+        (struct bolt_writer){.out = out, .page_bytes = BOLT_PAGE_BYTES, .next_page = FIRST_PAGE};
     leaf_clear(&self->leaf);
     leaf_clear(&self->root);
 }
@@ -81,17 +82,17 @@ static err page_begin(struct bolt_writer *self, size_t bytes, enum bolt_page_kin
                       uint32_t count, uint64_t *ret_id, uint8_t **ret_at)
 {
     CHECK(count <= BOLT_ELEMENTS_MAX);
-    uint64_t pages = (bytes + BOLT_PAGE_BYTES - 1) / BOLT_PAGE_BYTES;
+    uint64_t pages = (bytes + self->page_bytes - 1) / self->page_bytes;
     *ret_at = NULL;
     *ret_id = self->next_page;
     self->next_page += pages;
     if (!self->out)
         return OK;
-    TRY(buf_reserve(self->out, pages * BOLT_PAGE_BYTES));
+    TRY(buf_reserve(self->out, pages * self->page_bytes));
     uint8_t *at = self->out->data + self->out->len;
-    self->out->len += pages * BOLT_PAGE_BYTES;
+    self->out->len += pages * self->page_bytes;
     memset(at, 0, BOLT_HEADER_BYTES);
-    memset(at + bytes, 0, pages * BOLT_PAGE_BYTES - bytes);
+    memset(at + bytes, 0, pages * self->page_bytes - bytes);
     bytes_put_le64(at, *ret_id);
     bolt_put_le16(at + 8, (uint16_t)kind);
     bolt_put_le16(at + 10, (uint16_t)count);
@@ -284,33 +285,34 @@ static err key_follows(struct buf *last, struct bytes key)
 
 /* ── The calls ──────────────────────────────────────────────────────────────────────────────── */
 
-static void put_meta(uint8_t *page, uint64_t id, uint64_t txid, const struct bolt_extent *extent)
+/* Appends meta page txid % 2, which is where bbolt writes that transaction. */
+static err put_meta(struct buf *out, uint32_t page_bytes, uint64_t txid,
+                    const struct bolt_extent *extent)
 {
-    memset(page, 0, BOLT_PAGE_BYTES);
-    bytes_put_le64(page, id);
+    TRY(buf_reserve(out, page_bytes));
+    uint8_t *page = out->data + out->len;
+    out->len += page_bytes;
+    memset(page, 0, page_bytes);
+    bytes_put_le64(page, txid % 2);
     bolt_put_le16(page + 8, BOLT_META);
     uint8_t *meta = page + BOLT_HEADER_BYTES;
     bytes_put_le32(meta, BOLT_MAGIC);
     bytes_put_le32(meta + 4, BOLT_VERSION);
-    bytes_put_le32(meta + 8, BOLT_PAGE_BYTES);
+    bytes_put_le32(meta + 8, page_bytes);
     bytes_put_le64(meta + 16, extent->root);
     bytes_put_le64(meta + 32, BOLT_NO_FREELIST);
     bytes_put_le64(meta + 40, extent->pages);
     bytes_put_le64(meta + 48, txid);
     bytes_put_le64(meta + 56, bolt_fnv(bytes_of(meta, BOLT_META_BYTES - 8)));
+    return OK;
 }
 
 err bolt_writer_begin(struct bolt_writer *self, const struct bolt_extent *extent)
 {
     CHECK(self->out && self->next_page == FIRST_PAGE && self->root.count == 0);
-    size_t bytes = (size_t)FIRST_PAGE * BOLT_PAGE_BYTES;
-    TRY(buf_reserve(self->out, bytes));
-    uint8_t *at = self->out->data + self->out->len;
-    put_meta(at, 0, TXID, extent);
-    put_meta(at + BOLT_PAGE_BYTES, 1, TXID - 1, extent);
-    self->out->len += bytes;
     self->extent = *extent;
-    return OK;
+    TRY(put_meta(self->out, self->page_bytes, TXID, extent));
+    return put_meta(self->out, self->page_bytes, TXID - 1, extent);
 }
 
 err bolt_writer_bucket_begin(struct bolt_writer *self, struct bytes name)
@@ -383,4 +385,76 @@ err bolt_writer_end(struct bolt_writer *self, struct bolt_extent *ret_extent)
         return ERR_MISMATCH;
     *ret_extent = extent;
     return OK;
+}
+
+/* ── A change in place ──────────────────────────────────────────────────────────────────────── */
+
+/* Copies a bucket's entries, with `value` for `key`. */
+static err put_changed(struct bolt_writer *self, struct bolt_cursor *at, struct bytes key,
+                       struct bytes value)
+{
+    bool is_due = value.len > 0;
+    while (true) {
+        struct bytes old_key, old_value;
+        bool found;
+        TRY(bolt_cursor_next(at, &old_key, &old_value, &found, NULL));
+        int order = found ? bytes_compare(old_key, key) : 1;
+        if (order >= 0 && is_due) {
+            TRY(bolt_writer_put(self, key, value));
+            is_due = false;
+        }
+        if (!found)
+            return OK;
+        if (order != 0)
+            TRY(bolt_writer_put(self, old_key, old_value));
+    }
+}
+
+/* Adds all buckets of the file to the root, and this one as it has just been laid out. */
+static err root_fill(struct bolt_writer *self, const struct bolt_file *file, struct bytes changed)
+{
+    struct bolt_cursor at;
+    TRY(bolt_cursor_open_buckets(&at, file, NULL));
+    while (true) {
+        struct bytes name, value;
+        bool found;
+        TRY(bolt_cursor_next(&at, &name, &value, &found, NULL));
+        if (!found)
+            return OK;
+        if (self->root.count == BOLT_ELEMENTS_MAX)
+            return ERR_LIMIT;
+        TRY(bytes_equal(name, changed) ? bolt_writer_bucket_end(self)
+                                       : leaf_add(&self->root, name, value, false));
+    }
+}
+
+err bolt_commit_put(struct bolt_commit *self, const struct bolt_file *file, struct bytes bucket,
+                    struct bytes key, struct bytes value)
+{
+    AUTO(bolt_writer_done) struct bolt_writer writer;
+    struct bolt_cursor at;
+    struct bolt_extent extent;
+    uint64_t other = 1 - file->meta_page;
+    *self = (struct bolt_commit){.pages_offset = bolt_file_bytes(file),
+                                 .meta_offset = other * file->page_bytes};
+    bolt_writer_init(&writer, &self->pages);
+    writer.page_bytes = file->page_bytes;
+    writer.next_page = file->pages;
+    if (file->txid > UINT64_MAX - 2)
+        return ERR_LIMIT;
+    TRY(bolt_cursor_open(&at, file, bucket, NULL));
+    TRY(bolt_writer_bucket_begin(&writer, bucket));
+    TRY(put_changed(&writer, &at, key, value));
+    TRY(root_fill(&writer, file, bucket));
+    TRY(lay_leaf(&writer, &writer.root, BOLT_LEAF_BUCKET, &extent.root));
+    extent.pages = writer.next_page;
+    /* A snapshot of etcd has its newest transaction in page 0, even if that is an odd one. */
+    uint64_t txid = file->txid + (file->txid % 2 == other ? 2 : 1);
+    return put_meta(&self->meta, file->page_bytes, txid, &extent);
+}
+
+void bolt_commit_done(struct bolt_commit *self)
+{
+    buf_done(&self->pages);
+    buf_done(&self->meta);
 }

@@ -23,7 +23,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "bolt/format.h"
+#include "bolt/reader.h"
 
 /* A branch holds at least two children, so that 2^32 pages are 32 levels deep. */
 #define BOLT_LEVELS_MAX 34
@@ -55,6 +55,7 @@ struct bolt_branch {
 struct bolt_writer {
     struct buf *out; /* NULL: measures */
     struct bolt_extent extent;
+    uint32_t page_bytes; /* of the file; leaves and branches are sized for BOLT_PAGE_BYTES */
     uint64_t next_page;
     struct bolt_leaf leaf; /* of the bucket in progress */
     struct bolt_branch levels[BOLT_LEVELS_MAX];
@@ -77,3 +78,17 @@ MUST err bolt_writer_put(struct bolt_writer *self, struct bytes key, struct byte
 MUST err bolt_writer_bucket_end(struct bolt_writer *self);
 /* Also fails with ERR_MISMATCH if the second pass differs from the first. */
 MUST err bolt_writer_end(struct bolt_writer *self, struct bolt_extent *ret_extent);
+
+/* A change of a file in place, made as bbolt commits: write `pages` behind those in use, sync,
+ * write `meta` over the meta page that does not count, sync. Until that page is whole, the file has
+ * its old contents. The replaced pages become free, and bbolt finds them when it opens the file. */
+struct bolt_commit {
+    struct buf pages, meta;
+    uint64_t pages_offset, meta_offset;
+};
+void bolt_commit_done(struct bolt_commit *self);
+/* Sets one entry, or removes it if the value is empty. It lays out the whole bucket anew, so that
+ * should be small. The file has passed bolt_file_check.
+ * Fails also: ERR_NOT_FOUND if there is no such bucket; ERR_CORRUPT. */
+MUST err bolt_commit_put(struct bolt_commit *self, const struct bolt_file *file,
+                         struct bytes bucket, struct bytes key, struct bytes value);

@@ -51,7 +51,6 @@ err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind 
 /* ── A copy ─────────────────────────────────────────────────────────────────────────────────── */
 
 struct rewriting {
-    const struct rewrite_options *options;
     struct snapshot_file from;
     int lock; /* of `from`; -1 once both are closed */
     bool is_draft_kept;
@@ -71,25 +70,10 @@ static err pages_write(struct rewriting *self, size_t enough)
     return OK;
 }
 
-/* The storage's version, where its turn has come: before the first name above its own. */
-static err put_version(struct rewriting *self, bool *put)
-{
-    const char *version = self->options->storage_version;
-    if (*put)
-        return OK;
-    *put = true;
-    return *version
-               ? bolt_writer_put(&self->writer, BYTES_LIT("storageVersion"), bytes_str(version))
-               : OK;
-}
-
 static err copy_bucket(struct rewriting *self, struct bytes name, struct bytes root)
 {
     struct bolt_cursor at;
     struct bytes key, value;
-    const struct bytes version = BYTES_LIT("storageVersion");
-    bool put = !self->options->storage_version || !bytes_equal(name, BYTES_LIT("meta"));
-    bool changes = !put;
     TRY(bolt_writer_bucket_begin(&self->writer, name));
     TRY(bolt_cursor_open_value(&at, &self->from.bolt, root, NULL));
     while (true) {
@@ -97,13 +81,9 @@ static err copy_bucket(struct rewriting *self, struct bytes name, struct bytes r
         TRY(bolt_cursor_next(&at, &key, &value, &found, NULL));
         if (!found)
             break;
-        if (changes && bytes_compare(key, version) >= 0)
-            TRY(put_version(self, &put));
-        if (!changes || !bytes_equal(key, version))
-            TRY(bolt_writer_put(&self->writer, key, value));
+        TRY(bolt_writer_put(&self->writer, key, value));
         TRY(pages_write(self, WRITE_BYTES));
     }
-    TRY(put_version(self, &put));
     return bolt_writer_bucket_end(&self->writer);
 }
 
@@ -207,19 +187,31 @@ static err write_beside(struct rewriting *self, const char *snap_dir)
     return e;
 }
 
-/* Closes `lock`. */
-static err rewrite_locked(const struct rewrite_options *options, const char *path, int lock,
-                          struct arena *arena, uint64_t *ret_before, uint64_t *ret_after,
-                          const char **ret_reason)
+/* Locks the file and checks it. After success the caller calls close_old. */
+static err open_old(struct rewriting *self, const char *path, uint64_t timeout_ms,
+                    struct arena *arena, const char **ret_reason)
 {
-    struct rewriting self = {.options = options, .lock = lock};
-    err e = snapshot_file_open(&self.from, path, arena, ret_reason);
+    err e = lock_db(path, timeout_ms, &self->lock);
     if (e.code) {
-        (void)close(lock);
+        *ret_reason = err_is(e, ERR_LOCKED)
+                          ? arena_printf(arena, "%s is held by a running server", path)
+                          : arena_printf(arena, "open %s: %s", path, err_text(e));
         return e;
     }
+    e = snapshot_file_open(&self->from, path, arena, ret_reason);
+    if (e.code)
+        (void)close(self->lock);
+    return e;
+}
+
+err rewrite_run(const struct rewrite_options *options, struct arena *arena, uint64_t *ret_before,
+                uint64_t *ret_after, const char **ret_reason)
+{
+    const char *path = arena_printf(arena, "%s/member/snap/db", options->data_dir);
+    struct rewriting self = {0};
+    TRY(open_old(&self, path, options->lock_timeout_ms, arena, ret_reason));
     *ret_before = self.from.bytes;
-    e = write_beside(&self, arena_printf(arena, "%s/member/snap", options->data_dir));
+    err e = write_beside(&self, arena_printf(arena, "%s/member/snap", options->data_dir));
     if (e.code)
         *ret_reason = arena_printf(arena, "cannot write %s anew: %s%s", path, err_text(e),
                                    self.is_draft_kept ? "; it is gone, so give " DRAFT_NAME
@@ -232,17 +224,30 @@ static err rewrite_locked(const struct rewrite_options *options, const char *pat
     return e;
 }
 
-err rewrite_run(const struct rewrite_options *options, struct arena *arena, uint64_t *ret_before,
-                uint64_t *ret_after, const char **ret_reason)
+/* ── The storage version ────────────────────────────────────────────────────────────────────── */
+
+static err commit_version(const struct rewriting *self, const char *version)
+{
+    AUTO(bolt_commit_done) struct bolt_commit commit;
+    TRY(bolt_commit_put(&commit, &self->from.bolt, BYTES_LIT("meta"), BYTES_LIT("storageVersion"),
+                        bytes_str(version)));
+    TRY(io_write_bytes(&io_fs_real, self->lock, buf_bytes(&commit.pages), commit.pages_offset));
+    TRY(io_sync(&io_fs_real, self->lock));
+    TRY(io_write_bytes(&io_fs_real, self->lock, buf_bytes(&commit.meta), commit.meta_offset));
+    return io_sync(&io_fs_real, self->lock);
+}
+
+err rewrite_version(const struct rewrite_options *options, const char *version, struct arena *arena,
+                    const char **ret_reason)
 {
     const char *path = arena_printf(arena, "%s/member/snap/db", options->data_dir);
-    int lock = -1;
-    err e = lock_db(path, options->lock_timeout_ms, &lock);
-    if (e.code) {
-        *ret_reason = err_is(e, ERR_LOCKED)
-                          ? arena_printf(arena, "%s is held by a running server", path)
-                          : arena_printf(arena, "open %s: %s", path, err_text(e));
-        return e;
-    }
-    return rewrite_locked(options, path, lock, arena, ret_before, ret_after, ret_reason);
+    struct rewriting self = {0};
+    TRY(open_old(&self, path, options->lock_timeout_ms, arena, ret_reason));
+    err e = commit_version(&self, version);
+    if (e.code)
+        *ret_reason = arena_printf(arena, "cannot change %s: %s", path,
+                                   err_is(e, ERR_NOT_FOUND) ? "no bucket meta: not a store of etcd"
+                                                            : err_text(e));
+    close_old(&self);
+    return e;
 }

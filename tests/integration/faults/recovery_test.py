@@ -5,16 +5,18 @@
 """
 import errno
 import glob
+import itertools
 import mmap
 import os
 import queue
 import shutil
+import signal
 import subprocess
 import sys
 
 from harness.client import Client, error_of, leader_of, rpc
 from harness.cluster import Cluster
-from harness.faults import IS_UNREADABLE, WRITE, Fault, Orders
+from harness.faults import FAILS, IS_UNREADABLE, KILLS_BEFORE, KILLS_BEHIND, WRITE, Fault, Orders
 from harness.programs import run
 from harness.snapshots import Tools
 from harness.verdict import leave, run_cases, skip_part
@@ -93,10 +95,38 @@ def unreadable_value(tools, library):
         assert Client(member).get(b"k", timeout=PATIENCE_S).kvs[0].value == value
 
 
+def interrupted_migrate(tools, library):
+    """`etcdutl migrate` changes etcd's file in place. It is killed, or finds the disk full, at each write and sync."""
+    with Cluster(tools.etcd) as cluster:
+        member = cluster.members[0]
+        put(member)
+        member.stop()
+        tools(tools.utl, "export", "--data-dir", member.dir, "--remove-store")
+        db = member.dir + "/member/snap/db"
+        shutil.copy(db, cluster.dir + "/db")
+        migrate = [tools.utl, "migrate", "--data-dir", member.dir, "--target-version=3.6", "--force"]
+        old = tools.status(db)
+        run(*migrate)
+        new = tools.status(db)
+        assert (old["version"], new["version"]) == ("3.7.0", "3.6.0")
+        orders = Orders(cluster.dir + "/orders", library, "/snap/db")
+        steps = itertools.product((0, 1), ("pwritev64", "fsync"), (FAILS, KILLS_BEFORE, KILLS_BEHIND))
+        for spare, call, how in steps:
+            shutil.copy(cluster.dir + "/db", db)
+            orders.strike(call, how, errno.ENOSPC, spare)
+            run(*migrate, status=1 if how == FAILS else -signal.SIGKILL, environment=orders.environment)
+            is_committed = spare == 1 and (call == "fsync" or how == KILLS_BEHIND)
+            assert tools.status(db) == (new if is_committed else old), (spare, call, how)
+            run(*migrate)
+            assert tools.status(db) == new
+        member.start().wait_healthy()
+        assert Client(member).get(b"k").kvs[0].value == b"v"
+
+
 def main():
     etcd, library, etcdctl, etcdutl, *wanted = sys.argv[1:]
-    run_cases([full_store, nearly_full_disk, unreadable_value], Tools(etcd, etcdctl, etcdutl), os.path.abspath(library),
-              only=wanted)
+    run_cases([full_store, nearly_full_disk, unreadable_value, interrupted_migrate], Tools(etcd, etcdctl, etcdutl),
+              os.path.abspath(library), only=wanted)
 
 
 if __name__ == "__main__":

@@ -373,6 +373,123 @@ static void random_damage(void **state)
     assert_true(refused > 500 && read > 100);
 }
 
+/* ── Changes in place ───────────────────────────────────────────────────────────────────────── */
+
+#define MODEL_KEYS 40
+
+/* Three buckets, of which the middle one changes. Key i is the byte i + 1, and its value repeats
+ * that byte so many times; 0: there is no such entry. */
+struct model {
+    size_t value_bytes[MODEL_KEYS];
+};
+
+static void assert_holds(struct bytes bytes, const struct model *model, struct bytes others)
+{
+    struct bolt_file file, first;
+    struct bolt_cursor at, was;
+    struct bytes key, value, old_key, old_value;
+    bool found, was_found;
+    assert_ok(bolt_file_open(&file, bytes, NULL));
+    assert_ok(bolt_file_check(&file, NULL));
+    assert_ok(bolt_cursor_open(&at, &file, BYTES_LIT("bucket01"), NULL));
+    for (unsigned i = 0; i < MODEL_KEYS; i++) {
+        if (!model->value_bytes[i])
+            continue;
+        assert_ok(bolt_cursor_next(&at, &key, &value, &found, NULL));
+        assert_true(found && key.len == 1 && key.data[0] == i + 1);
+        assert_int_equal(value.len, model->value_bytes[i]);
+        assert_true(value.data[0] == i + 1 && !memcmp(value.data, value.data + 1, value.len - 1));
+    }
+    assert_ok(bolt_cursor_next(&at, &key, &value, &found, NULL));
+    assert_false(found);
+    assert_ok(bolt_file_open(&first, others, NULL));
+    for (const char *const *name = (const char *const[]){"bucket00", "bucket02", NULL}; *name;
+         name++) {
+        assert_ok(bolt_cursor_open(&at, &file, bytes_str(*name), NULL));
+        assert_ok(bolt_cursor_open(&was, &first, bytes_str(*name), NULL));
+        do {
+            assert_ok(bolt_cursor_next(&at, &key, &value, &found, NULL));
+            assert_ok(bolt_cursor_next(&was, &old_key, &old_value, &was_found, NULL));
+            assert_int_equal(found, was_found);
+            assert_true(!found || (bytes_equal(key, old_key) && bytes_equal(value, old_value)));
+        } while (found);
+    }
+}
+
+/* The outer buckets have so many entries. Meta page 0 gets this txid, and page 1 the one before, as
+ * in a snapshot of etcd. */
+static void model_file_make(uint32_t page_bytes, unsigned entries, uint64_t txid, struct buf *out)
+{
+    AUTO(buf_done) struct buf key = {0}, value = {0};
+    const struct shape shape = {3, entries, 17, 300};
+    struct bolt_extent extent = {0};
+    for (unsigned pass = 0; pass < 2; pass++) {
+        AUTO(bolt_writer_done) struct bolt_writer writer;
+        bolt_writer_init(&writer, pass ? out : NULL);
+        writer.page_bytes = page_bytes;
+        if (pass)
+            assert_ok(bolt_writer_begin(&writer, &extent));
+        for (unsigned b = 0; b < shape.buckets; b++) {
+            char name[24];
+            (void)snprintf(name, sizeof(name), "bucket%02u", b);
+            assert_ok(bolt_writer_bucket_begin(&writer, bytes_str(name)));
+            for (unsigned i = 0; b != 1 && i < entries; i++) {
+                entry_fill(&shape, b, i, &key, &value);
+                assert_ok(bolt_writer_put(&writer, buf_bytes(&key), buf_bytes(&value)));
+            }
+            assert_ok(bolt_writer_bucket_end(&writer));
+        }
+        assert_ok(bolt_writer_end(&writer, &extent));
+    }
+    for (size_t page = 0; page < 2; page++) {
+        uint8_t *meta = out->data + page * page_bytes + BOLT_HEADER_BYTES;
+        bytes_put_le64(meta + 48, txid - page);
+        bytes_put_le64(meta + 56, bolt_fnv(bytes_of(meta, 56)));
+    }
+}
+
+static void commit_at_random(struct prng *prng, struct buf *out, struct model *model,
+                             struct bytes first)
+{
+    static uint8_t value[9000];
+    AUTO(bolt_commit_done) struct bolt_commit commit;
+    struct bolt_file file, after;
+    uint8_t key = (uint8_t)(1 + prng_below(prng, MODEL_KEYS));
+    size_t bytes = prng_below(prng, 3) ? prng_below(prng, prng_below(prng, 8) ? 60 : 9000) : 0;
+    memset(value, key, bytes);
+    assert_ok(bolt_file_open(&file, buf_bytes(out), NULL));
+    assert_ok(bolt_commit_put(&commit, &file, BYTES_LIT("bucket01"), bytes_of(&key, 1),
+                              bytes_of(value, bytes)));
+    assert_int_equal(commit.pages_offset, out->len);
+    assert_ok(buf_append(out, buf_bytes(&commit.pages)));
+    assert_holds(buf_bytes(out), model, first);
+    memset(out->data + commit.meta_offset, 0xff, commit.meta.len); /* a torn write */
+    assert_holds(buf_bytes(out), model, first);
+    memcpy(out->data + commit.meta_offset, commit.meta.data, commit.meta.len);
+    model->value_bytes[key - 1] = bytes;
+    assert_holds(buf_bytes(out), model, first);
+    /* bbolt's next commit must go to the other meta page. */
+    assert_ok(bolt_file_open(&after, buf_bytes(out), NULL));
+    assert_int_equal(after.meta_page, after.txid % 2);
+    assert_int_equal(bytes_get_le64(commit.meta.data), after.meta_page);
+    assert_int_equal(bolt_file_bytes(&after), out->len);
+}
+
+static void random_commits(void **state)
+{
+    struct prng prng;
+    prng_init(&prng, 11);
+    for (unsigned round = 0; round < 32; round++) {
+        AUTO(buf_done) struct buf first = {0}, out = {0};
+        struct model model = {0};
+        model_file_make(BOLT_PAGE_BYTES_MIN << round % 8,
+                        (unsigned)prng_below(&prng, 1 + round * 9), 2 + round / 8, &first);
+        assert_ok(buf_append(&out, buf_bytes(&first)));
+        for (unsigned i = 0; i < 60; i++)
+            commit_at_random(&prng, &out, &model, buf_bytes(&first));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -384,6 +501,7 @@ int main(void)
         cmocka_unit_test(damaged_pages),
         cmocka_unit_test(freelists),
         cmocka_unit_test(random_damage),
+        cmocka_unit_test(random_commits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
