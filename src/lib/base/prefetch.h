@@ -10,10 +10,17 @@
 /* The processor detects a longer run by itself. */
 #define PREFETCH_START_BYTES 2048
 
+/* gcc takes a function that only prefetches for one without effects, and drops the calls of it. */
+static inline void prefetch_line(const void *at)
+{
+    __builtin_prefetch(at);
+    __asm__ volatile("");
+}
+
 static inline void prefetch_bytes(const void *from, size_t bytes)
 {
     for (size_t i = 0; i < bytes; i += CACHE_LINE_BYTES)
-        __builtin_prefetch((const uint8_t *)from + i);
+        prefetch_line((const uint8_t *)from + i);
 }
 
 /* For bytes of any length that will be read from first to last. */

@@ -2,6 +2,9 @@
 
 #include "base/check.h"
 #include "base/map_guard.h"
+#include "base/prefetch.h"
+
+#define PREFETCH_KEYS 32
 
 err bolt_refuse(struct bolt_fault *fault, uint64_t page, const char *what)
 {
@@ -91,6 +94,15 @@ static err page_read(struct bytes body, uint64_t id, struct bolt_page *ret_page,
     return OK;
 }
 
+/* A walk would wait for memory at each key in turn. The next leaf mostly follows in the file. */
+static void leaf_prefetch(const struct bolt_page *leaf)
+{
+    const uint8_t *element = leaf->body.data + BOLT_HEADER_BYTES;
+    for (unsigned i = 0; i < leaf->count && i < PREFETCH_KEYS; i++, element += BOLT_ELEMENT_BYTES)
+        prefetch_bytes((const void *)((uintptr_t)element + bytes_get_le32(element + 4)), 128);
+    prefetch_bytes(bytes_end(leaf->body), 256);
+}
+
 err bolt_page_open(const struct bolt_file *file, uint64_t id, struct bolt_page *ret_page,
                    struct bolt_fault *fault)
 {
@@ -103,7 +115,10 @@ err bolt_page_open(const struct bolt_file *file, uint64_t id, struct bolt_page *
     if (overflow >= file->pages - id)
         return bolt_refuse(fault, id, "goes on behind the file's end");
     size_t bytes = ((size_t)overflow + 1) * file->page_bytes;
-    return page_read(bytes_of(page, bytes), id, ret_page, fault);
+    TRY(page_read(bytes_of(page, bytes), id, ret_page, fault));
+    if (ret_page->kind == BOLT_LEAF)
+        leaf_prefetch(ret_page);
+    return OK;
 }
 
 err bolt_bucket_open(const struct bolt_file *file, struct bytes value, uint64_t holder,
