@@ -8,8 +8,9 @@ struct tree_node;
 
 /* Nodes and accounts, and behind them the key by which a transaction removes nodes from etcd's v2
  * store (V2_TREE_MOVE_KEY). */
-#define V2_KEYS_BEGIN BYTES_LIT("\0v2/")
-#define V2_KEYS_END   BYTES_LIT("\0v2;")
+#define V2_KEYS_BEGIN  BYTES_LIT("\0v2/")
+#define V2_KEYS_END    BYTES_LIT("\0v2;")
+#define V2_KEYS_PREFIX BYTES_LIT("\0v2") /* of all those */
 /* The upper half of the ID of a node's lease. It protects the lease until the node is attached. */
 #define V2_LEASE_TAG INT64_C(0x76326c65)
 

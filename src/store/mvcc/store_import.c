@@ -45,8 +45,7 @@ err mvcc_import_head(const struct mvcc_import *change, struct bytes *ret_key,
 static err check_next(const struct mvcc_store *self, const struct mvcc_import *change)
 {
     CHECK(!self->open && !self->in_txn);
-    if (change->main <= 0 || change->sub > UINT32_MAX || change->blob.len > MVCC_BLOB_BYTES_MAX ||
-        self->seq == MVCC_SEQ_MAX)
+    if (!mvcc_import_fits(change) || self->seq == MVCC_SEQ_MAX)
         return ERR_CORRUPT;
     if (change->main < self->revision ||
         (change->main == self->revision && self->seq > 0 && change->sub < self->txn_changes))

@@ -23,6 +23,12 @@ static inline bool mvcc_import_has_key(const struct mvcc_import *change)
     return change->blob.len || change->tombstone;
 }
 
+/* Whether a record can hold it. */
+static inline bool mvcc_import_fits(const struct mvcc_import *change)
+{
+    return change->main > 0 && change->sub <= UINT32_MAX && change->blob.len <= MVCC_BLOB_BYTES_MAX;
+}
+
 /* After a compaction, the first change that is left of a key need not be its creation. */
 static inline bool mvcc_import_is_birth(const struct mvcc_head *head, bool was_live)
 {

@@ -152,7 +152,21 @@ void snapshot_load_begin(struct snapshot_load *self, const struct bolt_file *fil
     *self = (struct snapshot_load){.file = file};
 }
 
-static err load_change(const struct snapshot_load *self, struct mvcc_store *store, struct bytes key,
+/* Sets *ret_is_wanted, after the checks that an import would make. */
+static err sift(struct snapshot_load *self, struct bytes stored_key,
+                const struct mvcc_import *change, bool *ret_is_wanted)
+{
+    struct bytes key = BYTES_NONE, revision = bytes_of(stored_key.data, REVISION_KEY_BYTES);
+    if (!mvcc_import_fits(change) || bytes_equal(revision, self->last_revision))
+        return ERR_CORRUPT;
+    self->last_revision = revision;
+    if (mvcc_import_has_key(change))
+        TRY(mvcc_import_head(change, &key, &(struct mvcc_head){0}));
+    *ret_is_wanted = bytes_has_prefix(key, self->key_prefix);
+    return OK;
+}
+
+static err load_change(struct snapshot_load *self, struct mvcc_store *store, struct bytes key,
                        struct bytes value, struct bolt_fault *fault)
 {
     struct revision_key at;
@@ -162,8 +176,11 @@ static err load_change(const struct snapshot_load *self, struct mvcc_store *stor
         .main = at.main, .sub = at.sub, .tombstone = at.tombstone, .blob = value};
     if (self->omits_bumps && !mvcc_import_has_key(&change))
         return OK;
-    err e =
-        self->import ? self->import(self->import_ctx, &change) : mvcc_store_import(store, &change);
+    bool is_wanted = true;
+    err e = self->key_prefix.len ? sift(self, key, &change, &is_wanted) : OK;
+    if (err_ok(e) && is_wanted)
+        e = self->import ? self->import(self->import_ctx, &change)
+                         : mvcc_store_import(store, &change);
     return err_is(e, ERR_CORRUPT) ? refuse(fault, "a change that no store can hold") : e;
 }
 
@@ -187,7 +204,7 @@ err snapshot_load_small(struct mvcc_store *store, enum mvcc_bucket bucket, struc
     return mvcc_store_import_bucket(store, bucket, key, value);
 }
 
-static err load_entry(const struct snapshot_load *self, struct mvcc_store *store, struct bytes key,
+static err load_entry(struct snapshot_load *self, struct mvcc_store *store, struct bytes key,
                       struct bytes value, struct bolt_fault *fault)
 {
     enum mvcc_bucket bucket = buckets[self->bucket];

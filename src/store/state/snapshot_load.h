@@ -50,6 +50,7 @@ struct snapshot_load {
     /* Leaves out the changes without a key, because another follows. To etcd they are versions of
      * one key, so its hash counts only the last. */
     bool omits_bumps;
+    struct bytes key_prefix; /* changes of other keys are checked, and left out */
     /* If set, takes the changes of keys in place of mvcc_store_import. They come last. */
     err (*import)(void *ctx, const struct mvcc_import *change);
     void *import_ctx;
@@ -59,6 +60,7 @@ struct snapshot_load {
     struct bolt_cursor at;
     unsigned bucket;
     bool in_bucket;
+    struct bytes last_revision; /* as it is stored, without a tombstone's mark */
 };
 
 void snapshot_load_begin(struct snapshot_load *self, const struct bolt_file *file);

@@ -33,6 +33,7 @@ struct storage_build {
     struct sorted_import *sorted; /* NULL: the store has an index */
     struct snapshot_stream stream;
     bool omits_bumps;
+    struct bytes key_prefix;
     bool store_is_open;
     bool is_closed;
     bool named; /* the directory has its final name */
@@ -105,6 +106,7 @@ err storage_build_begin(const struct storage_build_config *config, struct storag
     self->suffix = config->suffix ? config->suffix : "";
     self->given_up = config->given_up;
     self->omits_bumps = config->omits_bumps;
+    self->key_prefix = config->key_prefix;
     storage_store_name(config->index, STORE_UNFINISHED, self->name);
     epoch_init(&self->epoch);
     mailbox_init(&self->completions, NULL, NULL);
@@ -226,6 +228,7 @@ err storage_build_load(struct storage_build *self, const struct bolt_file *file,
     snapshot_load_begin(&load, file);
     load.without_members = without_members;
     load.omits_bumps = self->omits_bumps;
+    load.key_prefix = self->key_prefix;
     if (self->sorted) {
         load.import = sorted_import_note;
         load.import_ctx = self->sorted;

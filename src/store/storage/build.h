@@ -33,7 +33,8 @@ struct storage_build_config {
     /* Sorts the keys on the disk (sorted_import.h). The caller must then load, and may neither read
      * nor change keys in storage_build_store. */
     bool without_index;
-    bool omits_bumps; /* in a load that storage_build_bump follows; see snapshot_load */
+    bool omits_bumps;        /* in a load that storage_build_bump follows; see snapshot_load */
+    struct bytes key_prefix; /* as in snapshot_load; borrowed */
     /* As storage_store_config's: for a write or sync that failed. */
     void (*fatal)(void *ctx, const char *what, const char *file, err e);
     void *fatal_ctx;

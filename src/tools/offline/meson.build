@@ -5,6 +5,7 @@ offline_src = files(
   'files.c',
   'identity.c',
   'in_use.c',
+  'kept_changes.c',
   'misfit.c',
   'owner.c',
   'restore.c',

@@ -1,5 +1,6 @@
 #include "offline/restore.h"
 
+#include "auth/v2_keys.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/seed.h"
@@ -13,6 +14,8 @@
 #include "io/path.h"
 #include "offline/export.h"
 #include "offline/files.h"
+#include "offline/kept_changes.h"
+#include "offline/rewrite.h"
 #include "offline/salvage.h"
 #include "offline/set_aside.h"
 #include "offline/snapshot_file.h"
@@ -274,7 +277,7 @@ static err prepare_unfinished(struct restoring *self)
     e = offline_empty_dir(IO_CWD, self->unfinished, MEMBER_DEPTH + 1);
     if (e.code)
         return refuse(self, e, arena_printf(self->arena, "cannot empty %s", self->unfinished));
-    return make_dirs(self, arena_printf(self->arena, "%s/store", self->unfinished), &made);
+    return make_dirs(self, self->unfinished, &made);
 }
 
 /* The mark is durable before the log is made. */
@@ -355,15 +358,17 @@ static err blame_running(struct restoring *self, err e)
 
 /* ── Store and log ──────────────────────────────────────────────────────────────────────────── */
 
-static err make_store(struct restoring *self)
+static err make_store(struct restoring *self, const char *member, struct bytes key_prefix)
 {
     const struct restore_options *options = self->options;
+    bool made;
     struct bolt_fault fault = {0};
-    struct storage_build_config config = {
-        .fs = offline_fs(),
-        .parent = arena_printf(self->arena, "%s/store", self->unfinished),
-        .seed = seed_new(),
-        .fatal = offline_disk_failed};
+    struct storage_build_config config = {.fs = offline_fs(),
+                                          .parent = arena_printf(self->arena, "%s/store", member),
+                                          .seed = seed_new(),
+                                          .key_prefix = key_prefix,
+                                          .fatal = offline_disk_failed};
+    TRY(make_dirs(self, config.parent, &made));
     set_aside_histories(self->data, self->arena, &config.history);
     err e = restored_make_store(&self->restored, config, &self->file.bolt, &fault);
     if (err_is(e, ERR_LIMIT) && options->bump_revision)
@@ -379,11 +384,46 @@ static err make_store(struct restoring *self)
     return e;
 }
 
-static err make_log(struct restoring *self)
+static err make_log(struct restoring *self, const char *dir)
 {
     const struct wal_log_bootstrap bootstrap = restored_log(&self->restored);
-    err e = wal_log_create(&self->log, &bootstrap);
-    return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", self->wal)) : OK;
+    struct wal_log_config config = self->log;
+    config.dir = dir;
+    err e = wal_log_create(&config, &bootstrap);
+    return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", dir)) : OK;
+}
+
+/* ── For etcd ───────────────────────────────────────────────────────────────────────────────── */
+
+static err add_keys(struct restoring *self)
+{
+    AUTO(kept_changes_done) struct kept_changes changes;
+    const struct rewrite_options options = {.data_dir = self->unfinished, .changes = &changes};
+    int64_t bumped = self->options->bump_revision ? self->restored.metadata.origin.revision : 0;
+    uint64_t before, after;
+    TRY(kept_changes_find(&changes, &self->file.bolt, bumped));
+    return rewrite_run(&options, self->arena, &before, &after, self->ret_reason);
+}
+
+/* An export decides what etcd gets besides the keys, and reads only those of the v2 API. So a
+ * scratch member without the other keys is exported, and all keys then come from the snapshot. */
+static err make_snap(struct restoring *self)
+{
+    const char *scratch = arena_printf(self->arena, "%s/member", self->unfinished);
+    const char *snap = arena_printf(self->arena, "%s/snap", self->unfinished);
+    const struct export_options export = {.data_dir = self->unfinished,
+                                          .wal_dir = "",
+                                          .target = self->options->target,
+                                          .whole_cluster = true};
+    TRY(make_store(self, scratch, V2_KEYS_PREFIX));
+    TRY(make_log(self, arena_printf(self->arena, "%s/wal", scratch)));
+    TRY(export_run(&export, self->arena, &(bool){0}, self->ret_reason));
+    TRY(add_keys(self));
+    err e = io_rename(offline_fs(), IO_CWD, arena_printf(self->arena, "%s/snap", scratch), IO_CWD,
+                      snap);
+    if (err_ok(e))
+        e = offline_remove_tree(IO_CWD, scratch, MEMBER_DEPTH);
+    return e.code ? refuse(self, e, arena_printf(self->arena, "cannot write %s", snap)) : OK;
 }
 
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
@@ -414,19 +454,19 @@ static err make_all(struct restoring *self)
     else if (!self->file.map)
         TRY(blame_running(self, copy_v2_backup(self)));
     TRY(check_default_bump(self));
-    TRY(make_store(self));
+    TRY(self->options->for_etcd ? make_snap(self) : make_store(self, self->unfinished, BYTES_NONE));
     snapshot_file_close(&self->file); /* a member's copy lies in the directory that is renamed */
     err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;
     if (e.code)
         return refuse(self, e,
                       arena_printf(self->arena, "cannot write %s/snap/db", self->unfinished));
     if (!*self->wal_apart)
-        TRY(make_log(self));
+        TRY(make_log(self, self->wal));
     if (self->sets_aside)
         TRY(set_aside_run(&self->aside, self->ret_reason));
     if (*self->wal_apart) {
         TRY(prepare_wal(self));
-        TRY(make_log(self));
+        TRY(make_log(self, self->wal));
     }
     return give_name(self);
 }
@@ -503,14 +543,7 @@ static err restore(struct restoring *self)
     err e = make_all(self);
     if (e.code)
         discard(self);
-    if (e.code || !options->for_etcd)
-        return e;
-    const struct export_options etcd = {.data_dir = self->data,
-                                        .wal_dir = options->wal_dir,
-                                        .remove_store = true,
-                                        .target = options->target,
-                                        .whole_cluster = true};
-    return export_run(&etcd, self->arena, &(bool){0}, self->ret_reason);
+    return e;
 }
 
 /* Scripts start the member as soon as they read one of these lines, so all of them come last. */

@@ -1,7 +1,7 @@
 /* A new member's data directory out of a snapshot: its keys, leases and users in a new cluster of
  * the members that are named.
  *
- *     DATA/member.restoring/{store/N, wal}  ──synced, renamed──>  DATA/member
+ *     DATA/member.restoring/{store/N or snap, wal}  ──synced, renamed──>  DATA/member
  *
  * so that whatever ends it half-way, nothing half-made is taken for a member's directory: a server
  * refuses to start beside an unfinished one, and the next restore begins anew. A log directory of

@@ -5,6 +5,7 @@
 #include "bolt/writer.h"
 #include "io/replace.h"
 #include "offline/files.h"
+#include "offline/kept_changes.h"
 #include "offline/snapshot_file.h"
 #include "storage/storage.h"
 
@@ -51,6 +52,7 @@ err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind 
 /* ── A copy ─────────────────────────────────────────────────────────────────────────────────── */
 
 struct rewriting {
+    const struct kept_changes *changes;
     struct snapshot_file from;
     int lock; /* of `from`; -1 once both are closed */
     bool is_draft_kept;
@@ -70,21 +72,25 @@ static err pages_write(struct rewriting *self, size_t enough)
     return OK;
 }
 
-static err copy_bucket(struct rewriting *self, struct bytes name, struct bytes root)
+static err put(void *ctx, struct bytes key, struct bytes value)
+{
+    struct rewriting *self = ctx;
+    TRY(bolt_writer_put(&self->writer, key, value));
+    return pages_write(self, WRITE_BYTES);
+}
+
+static err copy_entries(struct rewriting *self, struct bytes root)
 {
     struct bolt_cursor at;
-    struct bytes key, value;
-    TRY(bolt_writer_bucket_begin(&self->writer, name));
     TRY(bolt_cursor_open_value(&at, &self->from.bolt, root, NULL));
     while (true) {
+        struct bytes key, value;
         bool found;
         TRY(bolt_cursor_next(&at, &key, &value, &found, NULL));
         if (!found)
-            break;
-        TRY(bolt_writer_put(&self->writer, key, value));
-        TRY(pages_write(self, WRITE_BYTES));
+            return OK;
+        TRY(put(self, key, value));
     }
-    return bolt_writer_bucket_end(&self->writer);
 }
 
 static err copy_buckets(struct rewriting *self, struct bolt_extent *ret_extent)
@@ -97,7 +103,11 @@ static err copy_buckets(struct rewriting *self, struct bolt_extent *ret_extent)
         TRY(bolt_cursor_next(&buckets, &name, &root, &found, NULL));
         if (!found)
             break;
-        TRY(copy_bucket(self, name, root));
+        TRY(bolt_writer_bucket_begin(&self->writer, name));
+        TRY(self->changes && bytes_equal(name, BYTES_LIT("key"))
+                ? kept_changes_visit(self->changes, put, self)
+                : copy_entries(self, root));
+        TRY(bolt_writer_bucket_end(&self->writer));
     }
     TRY(bolt_writer_end(&self->writer, ret_extent));
     return pages_write(self, 1);
@@ -208,7 +218,7 @@ err rewrite_run(const struct rewrite_options *options, struct arena *arena, uint
                 uint64_t *ret_after, const char **ret_reason)
 {
     const char *path = arena_printf(arena, "%s/member/snap/db", options->data_dir);
-    struct rewriting self = {0};
+    struct rewriting self = {.changes = options->changes};
     TRY(open_old(&self, path, options->lock_timeout_ms, arena, ret_reason));
     *ret_before = self.from.bytes;
     err e = write_beside(&self, arena_printf(arena, "%s/member/snap", options->data_dir));

@@ -8,9 +8,12 @@
 
 #include <stdint.h>
 
+struct kept_changes;
+
 struct rewrite_options {
     const char *data_dir;
-    uint64_t lock_timeout_ms; /* to wait for a server to let go of the file */
+    uint64_t lock_timeout_ms;           /* to wait for a server to let go of the file */
+    const struct kept_changes *changes; /* not NULL: rewrite_run puts these in place of its own */
 };
 
 /* Whose data directory it is. Fails: ERR_NOT_FOUND if it is neither's. */

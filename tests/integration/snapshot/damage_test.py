@@ -98,11 +98,11 @@ def start_refuses(etcd, data, url):
     assert "did not finish" in process.stderr, process.stderr
 
 
-def check_killed_restores(etcd, utl, path, directory, kills):
+def check_killed_restores(etcd, utl, path, directory, kills, *more):
     data = os.path.join(directory, "restored")
     url = "http://127.0.0.1:%d" % free_ports(1)[0]
     command = [utl, "snapshot", "restore", path, "--data-dir", data, "--name", "m",
-               "--initial-cluster", "m=" + url, "--initial-advertise-peer-urls", url]
+               "--initial-cluster", "m=" + url, "--initial-advertise-peer-urls", url, *more]
     half = 0
     whole_s = seconds_of(command)
     shutil.rmtree(data)
@@ -119,7 +119,7 @@ def check_killed_restores(etcd, utl, path, directory, kills):
                 start_refuses(etcd, data, url)
                 assert os.listdir(data) == ["member.restoring"]
         if names == ["member"]:
-            assert sorted(os.listdir(os.path.join(data, "member"))) == ["store", "wal"]
+            assert sorted(os.listdir(os.path.join(data, "member"))) == ["snap" if more else "store", "wal"]
             shutil.rmtree(data)
     assert half > 0
     done = run(*command)
@@ -210,6 +210,7 @@ def main():
         kills = option("--kills", 40)
         saved = check_killed_saves(ctl, utl, member, cluster.dir, kills)
         check_killed_restores(etcd, utl, saved, cluster.dir, kills)
+        check_killed_restores(etcd, utl, saved, cluster.dir, kills // 2, "--for-etcd")
         check_damaged_version(utl, saved, cluster.dir)
         check_damaged_files(etcd, utl, small, cluster.dir, option("--files", 200))
     print("ok")
