@@ -88,9 +88,9 @@ struct one_key {
     struct bytes blob; /* empty: there is no such key */
 };
 
-static err range_begin(const struct mvcc_view *view, int64_t revision,
-                       const struct mvcc_range_options *options, uint64_t *ret_seq,
-                       struct one_key *ret_key)
+static err range_begin(const struct request *request, const struct mvcc_view *view,
+                       int64_t revision, const struct mvcc_range_options *options,
+                       uint64_t *ret_seq, struct one_key *ret_key)
 {
     TRY(mvcc_view_seq_of(view, revision, ret_seq));
     if (options->span.kind != MVCC_SPAN_KEY || !page_is_plain(options) || options->keys_only ||
@@ -100,7 +100,7 @@ static err range_begin(const struct mvcc_view *view, int64_t revision,
     struct mvcc_record record = {0};
     bool found;
     TRY(mvcc_view_find(view, options->span.key, *ret_seq, &state, &found, NULL));
-    if (found && state.blob_bytes > ANSWER_SMALL_BYTES)
+    if (found && !answer_is_small(request, state.blob_bytes))
         return OK;
     if (found)
         TRY(mvcc_view_read(view, state.seq, &record, NULL));
@@ -137,8 +137,8 @@ static bool range_job(struct request *request)
     unsigned budget = 1;
     uint64_t seq = 0;
     front_slice_begin(request, &slice, &budget);
-    err e =
-        revlog_slice_end(&slice, range_begin(view->mvcc, range->revision, &options, &seq, &one));
+    err e = revlog_slice_end(
+        &slice, range_begin(request, view->mvcc, range->revision, &options, &seq, &one));
     if (e.code)
         request_fail(request, e);
     if (e.code || slice.miss)

@@ -47,6 +47,13 @@ static void release(struct request *request)
     mvcc_pin_drop(request->front->config.pins, &self->pin);
 }
 
+bool answer_is_small(const struct request *request, size_t bytes)
+{
+    return bytes <= ANSWER_SMALL_BYTES &&
+           (request->exchange ||
+            bytes <= rpc_pool_call_unsent_bytes_max(request->front->conns.pool));
+}
+
 struct answer *answer_new(struct request *request)
 {
     struct answer *self = ARENA_NEW(&request->arena, struct answer);
@@ -450,14 +457,14 @@ static bool answer_send(struct answer *self, const struct mvcc_view *view)
 {
     struct request *request = self->request;
     count_lists(self);
-    if (request->exchange && self->walk_bytes + self->tail.len > ANSWER_SMALL_BYTES)
+    if (request->exchange && !answer_is_small(request, self->walk_bytes + self->tail.len))
         answer_json_begin(self);
     self->compose(self, self->ctx);
     if (self->tail.len && !self->json) {
         part_add(self)->literal = buf_bytes(&self->tail);
         self->len += self->tail.len;
     }
-    if (!self->json && (self->len <= ANSWER_SMALL_BYTES || request->exchange)) {
+    if (!self->json && (request->exchange || answer_is_small(request, self->len))) {
         send_gathered(self, view);
         return false;
     }

@@ -47,6 +47,10 @@ struct answer_walk {
     } gaps; /* or keys to go on at, behind many that are not given */
 };
 
+/* Whether an answer of this size is copied. While many clients do not read, only the smallest are:
+ * one connection can ask for thousands before the first is sent. */
+bool answer_is_small(const struct request *request, size_t bytes);
+
 struct answer *answer_new(struct request *request);
 /* For a write that has been applied. Any later error says so, because the client must not believe
  * that the write was refused. */

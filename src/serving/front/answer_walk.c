@@ -88,7 +88,7 @@ static err item_check(struct answer *self, const struct mvcc_view *view, unsigne
 
 static bool may_stay_small(const struct answer *self, const struct answer_walk *walk)
 {
-    return self->walk_bytes + walk->bytes + self->item.len <= ANSWER_SMALL_BYTES;
+    return answer_is_small(self->request, self->walk_bytes + walk->bytes + self->item.len);
 }
 
 /* See answer.h. A write cannot be repeated, and the gateway cannot ask for a repetition.
