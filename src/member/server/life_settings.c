@@ -111,7 +111,7 @@ static struct corruption_config corruption_of(const struct config *config)
 static struct tail_limits tail_within(uint64_t memory_bytes)
 {
     return (struct tail_limits){.keep_bytes = (size_t)MIN(memory_bytes / 64, TAIL_KEEP_BYTES),
-                                .max_bytes = (size_t)MIN(memory_bytes / 4, TAIL_MAX_BYTES)};
+                                .max_bytes = (size_t)MIN(memory_bytes / 8, TAIL_MAX_BYTES)};
 }
 
 err life_settings_init(struct life_settings *self, const struct config *config,

@@ -432,6 +432,6 @@ void request_forget_message(struct request *self)
     self->message = NULL;
     self->raw = BYTES_NONE;
     free(TAKE(self->kept));
-    arena_reset(&self->arena);
+    arena_done(&self->arena); /* its block would be a quarter of a resting stream */
     request_count_as(self, self->credit);
 }
