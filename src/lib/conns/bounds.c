@@ -48,6 +48,9 @@
 #define COMMON_PARTS    32
 /* Of these, queues leave one, so that a crowd slows no work and keeps out no watcher. */
 #define QUEUES_LEAVE 1
+/* What lasts leaves this much, or a third if that is less. It gives nothing back to a crowd that
+ * connects later, and a small container has no other reserve. */
+#define LASTING_LEAVE_BYTES (12 * MIB)
 /* What a further front takes under load, for its buffers and tables and in malloc's caches. It
  * comes out of the common share, up to half of that. */
 #define FRONT_BYTES ((size_t)512 << 10)
@@ -88,11 +91,23 @@ static uint64_t room_in(uint64_t memory_bytes)
     return memory_bytes / 2 < ALL_BYTES_FULL ? memory_bytes / 2 : ALL_BYTES_FULL;
 }
 
+static size_t common_in(uint64_t memory_bytes)
+{
+    if (memory_bytes == UINT64_MAX)
+        return SIZE_MAX;
+    return (size_t)MIN(memory_bytes / COMMON_PARTS * COMMON_PORTIONS, SIZE_MAX);
+}
+
+static size_t lasting_leave_of(size_t common_bytes)
+{
+    return MIN(common_bytes / 3, LASTING_LEAVE_BYTES);
+}
+
 static size_t watchers_in(size_t full_bytes, uint64_t memory_bytes)
 {
-    if (memory_bytes / 4 < BOUND_BYTES_MIN)
-        return BOUND_BYTES_MIN;
-    return MIN(memory_bytes / 4, full_bytes);
+    size_t common_bytes = common_in(memory_bytes);
+    size_t bytes = MIN(memory_bytes / 4, common_bytes - lasting_leave_of(common_bytes));
+    return MIN(MAX(bytes, BOUND_BYTES_MIN), full_bytes);
 }
 
 static size_t stalled_part_of(uint64_t memory_bytes, unsigned parts)
@@ -173,7 +188,9 @@ enum share_kind {
     SHARE_WORK,    /* sure of half, because it empties the queues */
     SHARE_QUEUE,   /* gives its memory back as its requests go on */
     SHARE_LASTING, /* keeps it for as long as its clients like */
-    SHARE_COUNTED, /* takes it without asking */
+    /* Takes it without asking, even when the common share is used up. So what lasts need not yield
+     * to it, which would only refuse the clients that came later. */
+    SHARE_COUNTED,
     /* Gets what all others leave unused of the total, and must give that back at once. */
     SHARE_REST,
 };
@@ -210,7 +227,7 @@ static const struct share {
     {"small messages that are arriving", "arriving_small", AT(arriving), ARRIVING_BYTES_FULL,
      bounds_fit, SHARE_QUEUE, 1},
     {"large messages that arrive slowly", "arriving_slowly", AT(large.aside), LARGE_BYTES_FULL,
-     aside_in, SHARE_QUEUE, 1},
+     aside_in, SHARE_LASTING, 1},
     /* Decoded, encoded again, and as an entry; each without base64. */
     {"large HTTP bodies in progress", "large_bodies", AT(posted), WAITING_BYTES_FULL, bounds_fit,
      SHARE_QUEUE, 2},
@@ -221,9 +238,9 @@ static const struct share {
      bounds_fit, SHARE_QUEUE, 1},
     {"responses of the status page", "status_page", AT(status), STATUS_BYTES, fixed, SHARE_QUEUE,
      1},
-    /* Beside its request, a stream has an arena and the state of HTTP/2. */
+    /* Beside its request, a stream has the state of HTTP/2 and of its service. */
     {"streams and lock waiters", "streams", AT(resting), RESTING_BYTES_FULL, bounds_fit,
-     SHARE_LASTING, 4},
+     SHARE_LASTING, 3},
     {"watchers", "watchers", AT(watchers), WATCHERS_BYTES_FULL, watchers_in, SHARE_LASTING, 1},
     {"connections", "connections", AT(connections), 0, connections_in, SHARE_COUNTED, 1},
 };
@@ -232,13 +249,6 @@ static const struct share {
 static struct shared_bound *bound_of(const struct bounds *self, const struct share *share)
 {
     return (struct shared_bound *)((uintptr_t)self + share->offset);
-}
-
-static size_t common_in(uint64_t memory_bytes)
-{
-    if (memory_bytes == UINT64_MAX)
-        return SIZE_MAX;
-    return (size_t)MIN(memory_bytes / COMMON_PARTS * COMMON_PORTIONS, SIZE_MAX);
 }
 
 static size_t common_beside(unsigned front_count, uint64_t memory_bytes)
@@ -277,7 +287,7 @@ uint64_t bounds_total(uint64_t memory_bytes)
         sure_bytes += share.sure_bytes;
         drawn_bytes += share.bytes - share.sure_bytes;
     }
-    return sure_bytes + MIN(drawn_bytes, common_in(memory_bytes));
+    return sure_bytes + MIN(drawn_bytes, common_in(memory_bytes) + connections_in(0, memory_bytes));
 }
 
 bool bounds_use(const struct bounds *self, unsigned number, struct bound_use *ret_use)
@@ -333,9 +343,10 @@ void bounds_rebalance(struct bounds *self)
 {
     if (self->common_bytes == SIZE_MAX)
         return;
-    size_t drawn_bytes[SHARE_COUNT], all_drawn_bytes = 0, all_held_bytes = 0;
+    size_t drawn_bytes[SHARE_COUNT], all_drawn_bytes = 0, counted_bytes = 0, all_held_bytes = 0;
     for (unsigned i = 0; i < SHARE_COUNT; i++) {
         all_drawn_bytes += drawn_bytes[i] = drawn_by(self, &shares[i]);
+        counted_bytes += shares[i].kind == SHARE_COUNTED ? drawn_bytes[i] : 0;
         all_held_bytes += held_by(self, &shares[i]);
     }
     for (unsigned i = 0; i < SHARE_COUNT; i++) {
@@ -345,6 +356,8 @@ void bounds_rebalance(struct bounds *self)
         size_t taken_bytes = all_drawn_bytes - drawn_bytes[i];
         if (share->kind == SHARE_QUEUE)
             taken_bytes += self->common_bytes / COMMON_PORTIONS * QUEUES_LEAVE;
+        if (share->kind == SHARE_LASTING)
+            taken_bytes = taken_bytes - counted_bytes + lasting_leave_of(self->common_bytes);
         size_t left_bytes = share->kind == SHARE_REST ? left_of(self->rest_bytes, all_held_bytes)
                                                       : left_of(self->common_bytes, taken_bytes);
         struct shared_bound *bound = bound_of(self, share);

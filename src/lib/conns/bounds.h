@@ -105,7 +105,7 @@ struct bounds {
     struct shared_bound passing_bodies;
     /* What all replies of the status page may keep between two slices. */
     struct shared_bound status;
-    /* What connections take by themselves. None is refused, but the other bounds yield to them. */
+    /* What connections take by themselves. None is refused, but work and queues yield to them. */
     struct shared_bound connections;
     /* Open calls of Maintenance.Snapshot. */
     atomic_uint snapshot_count;
@@ -129,7 +129,8 @@ struct bound_share {
 };
 /* Rows are numbered from 0. Returns false after the last. */
 bool bounds_share(unsigned number, uint64_t memory_bytes, struct bound_share *ret_share);
-/* The sure bytes of all rows, and the common share. UINT64_MAX without a memory limit. */
+/* The sure bytes of all rows, the common share, and the connections. UINT64_MAX without a memory
+ * limit. */
 uint64_t bounds_total(uint64_t memory_bytes);
 
 /* How much memory a bound holds, by the fronts' reports, and how much it may hold at present. */
@@ -168,7 +169,7 @@ bool bounds_are_congested(const struct bounds *self);
 
 /* How long one stage may run before the loop moves on. */
 #define FRONT_SLICE_NS 1000000
-/* An answer up to this size is built in one buffer. A larger one is sent from a data source. */
+/* The largest answer that is built in one buffer (answer_is_small in front/answer.h). */
 #define ANSWER_SMALL_BYTES     ((size_t)32 << 10)
 #define REMEMBERING_WALK_BYTES ((size_t)128 << 10)
 /* The largest JSON answer that is built in one buffer. */

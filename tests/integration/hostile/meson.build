@@ -3,6 +3,8 @@ careless = [files('careless_test.py'), etcd_exe, proto_descriptor_set]
 process_tests += [
   ['hostile-careless', 'ordinary', careless, {'fronts': 32}],
   ['threads-careless', 'release', careless + ['--seed', '2'], {'build': 'threads', 'fronts': 32}],
+  ['hostile-container', 'ordinary', [files('container_test.py'), etcd_exe, '--any-memory'], {'fronts': 32}],
+  ['hostile-container-memory', 'ordinary', [files('container_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['hostile-leaving', 'ordinary', [files('leaving_test.py'), etcd_exe]],
   ['hostile-oversized', 'ordinary', [files('oversized_test.py'), etcd_exe, '--any-memory']],
   ['hostile-oversized-memory', 'ordinary', [files('oversized_test.py'), etcd_exe], {'build': 'plain'}],

@@ -427,7 +427,7 @@ def main():
                      half_open_calls):
             run(case, cluster)
         run(range_streams, cluster, 2 * GROWTH_KIB_MAX)
-        # Large messages on their way share 64 MiB; a resting stream takes four KiB.
+        # Large messages on their way share 64 MiB; a resting stream takes three KiB.
         for case in (half_of_large_messages, more_than_fits_the_window, streams_that_rest):
             run(case, cluster, 3 * GROWTH_KIB_MAX)
     more_than_is_worked_on(sys.argv[1])

@@ -174,7 +174,7 @@ def a_modest_watcher_passes_those_that_have_used_up_the_common_share():
                                           for n in range(1, 8000, 2)))
         wait_for(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == 4000, "the streams are open")
         stream, made = watch(greedy, large_keys(300))
-        assert 150 < made < 250, "watchers get 32 MiB only if they are alone: %d" % made
+        assert 120 < made < 180, "watchers get 24 MiB only if they are alone: %d" % made
         idle.sendall(b"".join(frame(HEADERS, END_HEADERS, n, heads) + frame(DATA, 0, n, create) for n in range(8001, 8400, 2)))
         wait_for(lambda: member.calls("Watch") == 4201, "further streams have come")
         assert member.metric("etcd_debugging_mvcc_watcher_total") < 4100 + made

@@ -115,6 +115,7 @@ class Stage:
         self.most_mib = self.plan.memory_mib if is_enforced else 0
         for member in self.members:
             member.environment["CORACLE_FRONTS"] = str(self.plan.fronts)
+            member.environment["MALLOC_PERTURB_"] = "0"  # it would touch the spare room of every buffer
             if self.plan.tls:
                 member.serve_tls()
             if self.plan.memory_mib:

@@ -59,10 +59,10 @@ static void the_manual_states_each_share_and_the_total(void **state)
     assert_true(has_row("**total**", cells) && has_all);
 }
 
-static void clients_get_two_thirds_of_a_container(void **state)
+static void clients_get_about_three_quarters_of_a_container(void **state)
 {
     for (uint64_t memory = 128 * MIB; memory <= 65536 * MIB; memory += memory / 8)
-        assert_true(bounds_total(memory) <= memory / 3 * 2);
+        assert_true(bounds_total(memory) <= memory / 100 * 76);
 }
 
 static uint64_t sum_of_main_bounds(unsigned fronts, uint64_t memory_bytes)
@@ -106,8 +106,10 @@ static void many_fronts_fit_a_container_too(void **state)
 static void watchers_get_a_quarter_of_a_container(void **state)
 {
     struct bounds b;
-    bounds_init(&b, 8, 256 * MIB);
-    assert_int_equal(b.watchers.max_bytes, 64 * MIB);
+    bounds_init(&b, 8, 512 * MIB);
+    assert_int_equal(b.watchers.max_bytes, 128 * MIB);
+    bounds_init(&b, 8, 128 * MIB);
+    assert_int_equal(b.watchers.max_bytes, 24 * MIB);
     bounds_init(&b, 32, UINT64_MAX);
     assert_int_equal(b.watchers.max_bytes, 4096 * MIB);
 }
@@ -165,7 +167,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(several_of_the_largest_uploads_fit_a_small_container),
         cmocka_unit_test(more_fronts_get_no_more_memory),
         cmocka_unit_test(the_manual_states_each_share_and_the_total),
-        cmocka_unit_test(clients_get_two_thirds_of_a_container),
+        cmocka_unit_test(clients_get_about_three_quarters_of_a_container),
         cmocka_unit_test(the_main_bounds_shrink_to_half_of_a_container),
         cmocka_unit_test(many_fronts_fit_a_container_too),
         cmocka_unit_test(many_fronts_keep_no_more_than_eight),

@@ -57,12 +57,13 @@ static void no_order_of_loads_exceeds_the_total(void **state)
         prng_init(&prng, seed);
         uint64_t memory_bytes = limits[prng_below(&prng, COUNT(limits))];
         bounds_init(&b, 1 + (unsigned)prng_below(&prng, 32), memory_bytes);
-        b.connections.used_bytes = prng_below(&prng, b.connections.alone_bytes);
         rebalance();
         uint64_t most_bytes = 0, total_bytes = bounds_total(memory_bytes);
         for (unsigned step = 0; step < 200; step++) {
             struct shared_bound *bound = all[prng_below(&prng, COUNT(all))];
-            if (prng_below(&prng, 4))
+            if (prng_below(&prng, 8) == 0)
+                b.connections.used_bytes = b.connections.alone_bytes / 2 * prng_below(&prng, 3);
+            else if (prng_below(&prng, 4))
                 fill(bound);
             else
                 bound->used_bytes = prng_below(&prng, bound->used_bytes + 1);
@@ -70,10 +71,10 @@ static void no_order_of_loads_exceeds_the_total(void **state)
             assert_in_range(bound->max_bytes, bound->sure_bytes, bound->alone_bytes);
             most_bytes = MAX(most_bytes, held_bytes() + uncounted_bytes());
         }
-        assert_true(most_bytes <= total_bytes);
-        nearly_full_count += most_bytes > total_bytes / 10 * 9;
+        assert_in_range(most_bytes, 0, total_bytes);
+        nearly_full_count += most_bytes > (total_bytes - b.connections.alone_bytes) / 10 * 9;
     }
-    assert_true(nearly_full_count > 100);
+    assert_in_range(nearly_full_count, 101, 300);
 }
 
 static void one_kind_of_load_gets_its_whole_bound(void **state)
@@ -83,6 +84,19 @@ static void one_kind_of_load_gets_its_whole_bound(void **state)
             bounds_init(&b, 1, limits[i]);
             fill(all[kind]);
             assert_int_equal(all[kind]->max_bytes, all[kind]->alone_bytes);
+        }
+    }
+}
+
+static void idle_connections_cost_streams_and_watchers_nothing(void **state)
+{
+    struct shared_bound *const lasting[] = {&b.resting, &b.watchers};
+    for (unsigned i = 1; i < COUNT(limits); i++) {
+        for (unsigned kind = 0; kind < COUNT(lasting); kind++) {
+            bounds_init(&b, 1, limits[i]);
+            b.connections.used_bytes = limits[i] / 2;
+            rebalance();
+            assert_int_equal(lasting[kind]->max_bytes, lasting[kind]->alone_bytes);
         }
     }
 }
@@ -124,6 +138,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_order_of_loads_exceeds_the_total),
         cmocka_unit_test(one_kind_of_load_gets_its_whole_bound),
+        cmocka_unit_test(idle_connections_cost_streams_and_watchers_nothing),
         cmocka_unit_test(a_crowd_of_bodies_gets_its_whole_queue_and_narrows_no_other_bound),
         cmocka_unit_test(full_queues_leave_the_work_its_memory),
         cmocka_unit_test(without_a_limit_no_bound_yields),

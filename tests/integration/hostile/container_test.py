@@ -1,0 +1,97 @@
+#!/usr/bin/python3
+"""Crowds of readers in a container of 128 MiB: those who do not read cost little and get their answers whole later, and
+those who only watch leave room for further streams.
+
+    container_test.py OURS [--any-memory]
+
+--any-memory is for a sanitized member, which keeps what was freed.
+"""
+import collections
+import contextlib
+import random
+import resource
+import struct
+import sys
+
+from harness import http2 as hb
+from harness.client import Client, rpc
+from harness.cluster import Cluster
+from harness.control_groups import can_make_up_a_host, made_up_host
+from harness.verdict import leave, run_cases, skip
+from harness.waiting import PATIENCE_S, wait_for
+
+ETCD, CHECKS_MEMORY = sys.argv[1], "--any-memory" not in sys.argv
+LIMIT_KIB = 128 << 10
+CONNECTIONS, CALLS = 100, 100
+ONE = rpc.RangeRequest(key=b"one")
+READS = [("Range", ONE),
+         ("Range", rpc.RangeRequest(key=b"list/", range_end=b"list0")),
+         ("Range", rpc.RangeRequest(key=b"list/", range_end=b"list0", keys_only=True)),
+         ("Txn", rpc.TxnRequest(success=[rpc.RequestOp(request_range=ONE)]))]
+
+
+@contextlib.contextmanager
+def contained():
+    cluster = Cluster(ETCD)
+    member, = cluster.members
+    member.wrapper = made_up_host(cluster.dir, {"memory.max": LIMIT_KIB << 10})
+    with cluster, cluster.logs_on_failure(), contextlib.ExitStack() as stack:
+        yield member, stack
+
+
+def ask(member, stack, count):
+    s = stack.enter_context(hb.connect(member.client))
+    s.settimeout(PATIENCE_S)
+    reads = (READS[n % len(READS)] for n in range(count))
+    s.sendall(hb.opening() + b"".join(hb.grpc_call("/etcdserverpb.KV/" + name, message.SerializeToString(), 2 * n + 1)
+                                      for n, (name, message) in enumerate(reads)))
+    return s
+
+
+def answers(s, count):
+    s.sendall(hb.frame(hb.WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
+    frames, got = hb.Frames(s), collections.defaultdict(bytes)
+    while count:
+        kind, flags, stream, payload = frames.next()
+        assert kind != hb.RST_STREAM, stream
+        got[stream] += payload if kind == hb.DATA else b""
+        count -= kind == hb.HEADERS and bool(flags & hb.END_STREAM)
+    return [data for stream, data in sorted(got.items()) if stream]
+
+
+def small_answers_that_nobody_reads_are_not_copied():
+    rng = random.Random(1)
+    with contained() as (member, stack), Client(member) as client:
+        client.put(b"one", rng.randbytes(30000))
+        for _ in range(30):
+            client.put(b"list/" + rng.randbytes(500), rng.randbytes(400))
+        expected = answers(ask(member, stack, len(READS)), len(READS))
+        assert all(15000 < len(answer) < 32000 for answer in expected)
+        readers = [ask(member, stack, CALLS) for _ in range(CONNECTIONS)]
+        wait_for(lambda: member.calls("Range") + member.calls("Txn") > CONNECTIONS * CALLS / 2, "the reads have begun")
+        assert len(client.get(b"one").kvs[0].value) == 30000
+        for reader in readers:
+            assert answers(reader, CALLS) == expected * (CALLS // len(READS))
+        peak_kib = member.memory_kib("VmHWM")
+        assert not CHECKS_MEMORY or peak_kib < LIMIT_KIB, peak_kib
+        return "%d MiB at most" % (peak_kib >> 10)
+
+
+def a_crowd_of_watching_connections_leaves_room_for_streams():
+    with contained() as (member, stack):
+        heads, create = hb.grpc_headers("/etcdserverpb.Watch/Watch"), hb.grpc_message(hb.field(1, hb.field(1, b"k")))
+        total = 0
+        for connections, streams in ((1000, 6), (1, 200)):
+            for _ in range(connections):
+                stack.enter_context(hb.connect(member.client)).sendall(hb.opening() + b"".join(
+                    hb.frame(hb.HEADERS, hb.END_HEADERS, n, heads) + hb.frame(hb.DATA, 0, n, create)
+                    for n in range(1, 2 * streams, 2)))
+            total += connections * streams
+            wait_for(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == total, "%d streams watch" % total)
+
+
+if not can_make_up_a_host():
+    skip("no control groups, or no namespaces for this user")
+resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
+run_cases([small_answers_that_nobody_reads_are_not_copied, a_crowd_of_watching_connections_leaves_room_for_streams])
+leave(0)
