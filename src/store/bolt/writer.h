@@ -14,7 +14,7 @@
  * largest entry in `out`.
  *
  * The result has no free pages and no freelist, as files of etcd have; equal calls give equal
- * bytes.
+ * bytes. bolt_commit, at the end, changes an existing file instead.
  *
  * Thread: one at a time.  Owns: its unfinished pages; out is borrowed.
  * Errors: ERR_LIMIT if a key or value is longer than the format allows, or `out` is full;
