@@ -115,9 +115,11 @@ err bolt_page_open(const struct bolt_file *file, uint64_t id, struct bolt_page *
     if (overflow >= file->pages - id)
         return bolt_refuse(fault, id, "goes on behind the file's end");
     size_t bytes = ((size_t)overflow + 1) * file->page_bytes;
-    TRY(page_read(bytes_of(page, bytes), id, ret_page, fault));
-    if (ret_page->kind == BOLT_LEAF)
-        leaf_prefetch(ret_page);
+    struct bolt_page opened = {0};
+    TRY(page_read(bytes_of(page, bytes), id, &opened, fault));
+    if (opened.kind == BOLT_LEAF)
+        leaf_prefetch(&opened);
+    *ret_page = opened;
     return OK;
 }
 

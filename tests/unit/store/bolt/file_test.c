@@ -329,14 +329,14 @@ static void freelists(void **state)
 static void assert_reads_in_order(const struct bolt_file *file)
 {
     struct bolt_cursor buckets, at;
-    struct bytes name, root, key, value, last = BYTES_NONE;
+    struct bytes name, root, key, value;
     bool found;
     assert_ok(bolt_cursor_open_buckets(&buckets, file, NULL));
     while (true) {
         assert_ok(bolt_cursor_next(&buckets, &name, &root, &found, NULL));
         if (!found)
             return;
-        last = BYTES_NONE;
+        struct bytes last = BYTES_NONE;
         assert_ok(bolt_cursor_open_value(&at, file, root, NULL));
         while (true) {
             assert_ok(bolt_cursor_next(&at, &key, &value, &found, NULL));
