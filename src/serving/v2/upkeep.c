@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "etcdserverpb.pb-c.h"
 #include "front/pages.h"
+#include "lease/lease.h"
 #include "mvcc/range.h"
 #include "state/alarms.h"
 #include "state/request.h"
@@ -25,6 +26,14 @@
 #define QUOTA_DEFAULT (INT64_C(2) << 30)
 /* So much more in use is a step, too: a thousand changes of a megabyte would be half of it. */
 #define QUOTA_STEPS 16
+#define DROPPED_MAX 64
+#define DROPPED_MS  1000 /* so long a revoke waits for a write whose sync it can share */
+/* A lease that ends sooner than this is not worth a sync of its own. */
+#define LEFT_TO_EXPIRE_S 60
+
+struct dropped_lease {
+    int64_t id, expiration_ns;
+};
 
 /* Where the history stood at a moment. */
 struct mark {
@@ -49,16 +58,61 @@ struct v2_upkeep {
     int64_t move_progress;
     bool has_stepped_in; /* it has proposed a step of the move, and goes on without pauses */
     uint64_t move_retry_ms, sync_ms;
+    struct dropped_lease dropped[DROPPED_MAX];
+    unsigned dropped_count;
+    struct io_timer dropped_timer;
     struct arena kept, arena; /* arena: of a look */
 };
 
-static void propose(struct v2_upkeep *self, unsigned field, struct bytes body)
+void v2_upkeep_propose(struct front *front, unsigned field, struct bytes body)
 {
-    uint64_t id = front_next_id(self->front);
+    uint64_t id = front_next_id(front);
     const struct auth_caller author = AUTH_CALLER_SERVER;
     size_t size = state_request_size(field, body.len, id, author.name, author.revision);
-    uint8_t *at = front_propose_unasked(self->front, id, size);
+    uint8_t *at = front_propose_unasked(front, id, size);
     state_request_write(at, field, body, id, author.name, author.revision);
+}
+
+static void revoke_lease(struct v2_upkeep *self, int64_t id)
+{
+    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    revoke.id = id;
+    v2_upkeep_propose(self->front, ENTRY_FIELD_LEASE_REVOKE,
+                      wire_encode_arena(&revoke.base, &self->arena));
+}
+
+/* ── Leases without a node ──────────────────────────────────────────────────────────────────── */
+
+/* Moved nodes share leases. And once a lease has ended, another may have its ID. */
+void v2_upkeep_revoke_dropped(struct front *front)
+{
+    struct v2_upkeep *self = service_state(front, &v2_upkeep_service);
+    int64_t now_ns = (int64_t)clock_wall_ns();
+    arena_reset(&self->arena);
+    for (unsigned i = 0; i < self->dropped_count; i++)
+        if (self->dropped[i].expiration_ns > now_ns &&
+            lease_keys_count(front_view(front)->lease_keys, self->dropped[i].id) == 0)
+            revoke_lease(self, self->dropped[i].id);
+    self->dropped_count = 0;
+    io_loop_timer_stop(front->config.loop, &self->dropped_timer);
+}
+
+static void dropped_are_due(void *ctx)
+{
+    struct front *front = ctx;
+    front_guard_enter(front);
+    v2_upkeep_revoke_dropped(front);
+    front_guard_leave(front);
+}
+
+void v2_upkeep_drop_lease(struct front *front, int64_t id, int64_t expiration_ns)
+{
+    struct v2_upkeep *self = service_state(front, &v2_upkeep_service);
+    if (self->dropped_count == DROPPED_MAX)
+        v2_upkeep_revoke_dropped(front);
+    self->dropped[self->dropped_count++] = (struct dropped_lease){id, expiration_ns};
+    if (expiration_ns > v2_expiration_ns(LEFT_TO_EXPIRE_S))
+        io_loop_timer_after(front->config.loop, &self->dropped_timer, DROPPED_MS);
 }
 
 /* ── The history ────────────────────────────────────────────────────────────────────────────── */
@@ -70,7 +124,8 @@ static void compact(struct v2_upkeep *self, int64_t revision)
         return;
     request.revision = revision;
     arena_reset(&self->arena);
-    propose(self, ENTRY_FIELD_COMPACTION, wire_encode_arena(&request.base, &self->arena));
+    v2_upkeep_propose(self->front, ENTRY_FIELD_COMPACTION,
+                      wire_encode_arena(&request.base, &self->arena));
 }
 
 /* Each change of the API puts the key of the last one, so its version counts them. */
@@ -125,9 +180,10 @@ static err enter_dir(struct v2_upkeep *self, const struct mvcc_view *view, struc
     TRY(buf_append(&self->dir, dir));
     self->dir_is_gone = !found;
     if (!found)
-        propose(self, ENTRY_FIELD_TXN,
-                v2_plan_leftovers(&self->arena, dir,
-                                  alarms_has(front_view(self->front)->alarms, ALARM_NOSPACE, 0)));
+        v2_upkeep_propose(
+            self->front, ENTRY_FIELD_TXN,
+            v2_plan_leftovers(&self->arena, dir,
+                              alarms_has(front_view(self->front)->alarms, ALARM_NOSPACE, 0)));
     return OK;
 }
 
@@ -152,9 +208,7 @@ static err look_at(struct v2_upkeep *self, const struct mvcc_view *view, struct 
     TRY(v2_node_of_kv(record.blob, 0, &node));
     if (!node.lease || node.expiration_ns <= 0 || node.expiration_ns > now_ns)
         return OK;
-    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-    revoke.id = node.lease;
-    propose(self, ENTRY_FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena));
+    revoke_lease(self, node.lease);
     return OK;
 }
 
@@ -222,8 +276,8 @@ static bool move_on(struct v2_upkeep *self, const struct replica_view *view)
     const struct v2_move_step *step =
         v2_move_plan(view->mvcc, (int64_t)clock_wall_ns(), &self->arena);
     for (size_t i = 0; i < step->grant_count; i++)
-        propose(self, ENTRY_FIELD_LEASE_GRANT, step->grants[i]);
-    propose(self, ENTRY_FIELD_TXN, step->txn);
+        v2_upkeep_propose(self->front, ENTRY_FIELD_LEASE_GRANT, step->grants[i]);
+    v2_upkeep_propose(self->front, ENTRY_FIELD_TXN, step->txn);
     return true;
 }
 
@@ -290,6 +344,7 @@ static void *upkeep_new(struct front *front)
     self->nodes = mvcc_span_of(bytes_of(first, log.len + 1), v2_key_end(&self->kept, log));
     fetcher_init(&self->fetcher, &front->fetching, fetched);
     io_timer_init(&self->timer, look, self);
+    io_timer_init(&self->dropped_timer, dropped_are_due, front);
     if (front->config.index == 0)
         io_loop_timer_after(front->config.loop, &self->timer, LOOK_MS);
     return self;
@@ -299,6 +354,7 @@ static void upkeep_free(void *state)
 {
     struct v2_upkeep *self = state;
     io_loop_timer_stop(self->front->config.loop, &self->timer);
+    io_loop_timer_stop(self->front->config.loop, &self->dropped_timer);
     end_walk(self);
     arena_done(&self->arena);
     arena_done(&self->kept);

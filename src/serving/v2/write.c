@@ -1,11 +1,15 @@
 /* PUT, POST and DELETE of the v2 API.
  *
  *     plan ─┬─ refused ── by a view after a barrier? ── no ─> barrier ─> plan
- *           │                                        └─ yes ─> give the lease back ─> answer
+ *           │                                        └─ yes ─> answer
  *           ├─ a lease is needed ─> grant ─> plan
  *           ├─ leftovers ─> clean ─> plan
- *           └─ transaction ─┬─ held ─> revoke the lease that it has replaced ─> answer
+ *           └─ transaction ─┬─ held ─> answer
+ *                           ├─ its lease is missing ─> plan
  *                           └─ did not hold ─> barrier ─> plan
+ *
+ * Each write with a time to live takes a new lease. As a rule it does not wait for the grant, so
+ * that both entries share a sync. A transaction fails without effect if its lease is missing.
  *
  * In etcd's tree a write is one entry, which is judged when it is applied. */
 #include "api/kv.h"
@@ -14,8 +18,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crc.h"
-#include "lease/lease.h"
+#include "base/seed.h"
+#include "base/units.h"
 #include "state/request.h"
+#include "state/v2_account.h"
 #include "v2/parking.h"
 #include "v2/plan.h"
 #include "v2/tree.h"
@@ -31,8 +37,6 @@
 /* A transaction holds up to three values: the node's, and in the event that and the one before. It
  * stays below the largest entry that the log takes. */
 #define VALUE_BYTES_MAX ((uint64_t)20 << 20)
-/* A replaced lease that ends sooner than this is not worth another entry. */
-#define LEFT_TO_EXPIRE_S 60
 
 struct v2_write {
     struct request *request;
@@ -40,10 +44,8 @@ struct v2_write {
     struct v2_plan plan;
     struct arena arena; /* of the plan */
     bool after_barrier; /* the view that comes next is not older than the request */
-    bool failed;        /* with error, once the lease is given back; else with plan.refusal */
-    err error;
+    bool has_missed_lease;
     unsigned tries;
-    int64_t index; /* of the write, once it has succeeded */
 };
 
 static void attempt(struct v2_write *self);
@@ -72,43 +74,26 @@ void v2_propose_txn(struct request *request, struct bytes txn, request_reply_fn 
 
 /* ── Ends ───────────────────────────────────────────────────────────────────────────────────── */
 
-static void say_end(struct v2_write *self)
-{
-    v2_count_action(self->input.action, false);
-    if (self->failed)
-        v2_fail(self->request, self->error);
-    else
-        v2_refuse(self->request, self->plan.refusal, v2_index_of(front_view(self->request->front)));
-}
-
-static void revoked(struct request *request, const struct replica_reply *reply)
-{
-    (void)reply; /* whatever came of it: it ends by itself */
-    say_end(request->data);
-}
-
-static void revoke_lease(struct v2_write *self, int64_t lease, request_reply_fn *on_reply)
-{
-    Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
-    revoke.id = lease;
-    propose(self->request, ENTRY_FIELD_LEASE_REVOKE, wire_encode_arena(&revoke.base, &self->arena),
-            on_reply);
-}
-
-/* A lease that no node got would only run out. */
-static void end(struct v2_write *self)
+/* The lease that no node has got. */
+static void drop_lease(struct v2_write *self)
 {
     if (self->input.lease)
-        revoke_lease(self, self->input.lease, revoked);
-    else
-        say_end(self);
+        v2_upkeep_drop_lease(self->request->front, self->input.lease, self->input.expiration_ns);
+    self->input.lease = 0;
+}
+
+static void refuse(struct v2_write *self)
+{
+    drop_lease(self);
+    v2_count_action(self->input.action, false);
+    v2_refuse(self->request, self->plan.refusal, v2_index_of(front_view(self->request->front)));
 }
 
 static void fail(struct v2_write *self, err e)
 {
-    self->failed = true;
-    self->error = e;
-    end(self);
+    drop_lease(self);
+    v2_count_action(self->input.action, false);
+    v2_fail(self->request, e);
 }
 
 static void answer(struct v2_write *self, int64_t index)
@@ -130,22 +115,14 @@ static void answer(struct v2_write *self, int64_t index)
     buf_done(&out);
 }
 
-static void replaced_revoked(struct request *request, const struct replica_reply *reply)
+static void finish(struct v2_write *self, int64_t index)
 {
-    struct v2_write *self = request->data;
-    answer(self, self->index);
-}
-
-/* Each write with a time to live takes a new lease, so the old ones would pile up. */
-static void finish(struct v2_write *self)
-{
+    struct front *front = self->request->front;
     const struct v2_event *event = &self->plan.event;
-    int64_t replaced = event->has_before ? event->before.lease : 0;
-    if (replaced && event->before.expiration_ns > v2_expiration_ns(LEFT_TO_EXPIRE_S) &&
-        lease_keys_count(front_view(self->request->front)->lease_keys, replaced) == 0)
-        revoke_lease(self, replaced, replaced_revoked);
-    else
-        answer(self, self->index);
+    if (event->has_before && event->before.lease)
+        v2_upkeep_drop_lease(front, event->before.lease, event->before.expiration_ns);
+    answer(self, index);
+    v2_upkeep_written(front, false);
 }
 
 /* ── Steps ──────────────────────────────────────────────────────────────────────────────────── */
@@ -170,14 +147,19 @@ static void written(struct request *request, const struct replica_reply *reply)
     if (is_full && v2_action_removes(self->input.action) && !self->input.full) {
         self->input.full = true; /* it must work now of all times */
         attempt(self);
+    } else if (err_is(result->error, ERR_LEASE_NOT_FOUND)) {
+        drop_lease(self); /* its grant may still come */
+        self->has_missed_lease = true;
+        attempt(self);
     } else if (result->error.code) {
+        /* After a timeout the transaction may still be applied. A revoke would delete its node. */
+        if (!is_full && !err_is(result->error, ERR_REQUEST_TOO_MANY_REQUESTS))
+            self->input.lease = 0;
         fail(self, result->error);
         if (is_full)
             v2_upkeep_written(front, true);
     } else if (result->op.succeeded && self->plan.step == V2_STEP_WRITE) {
-        self->index = self->plan.base + result->revision;
-        finish(self);
-        v2_upkeep_written(front, false);
+        finish(self, self->plan.base + result->revision);
     } else {
         self->input.cleaned = self->input.cleaned || result->op.succeeded;
         self->after_barrier = false;
@@ -202,15 +184,40 @@ static void granted(struct request *request, const struct replica_reply *reply)
     attempt(self);
 }
 
+/* A write waits for its grant if
+ *  - v2 authentication needs the tag on the lease. The rest of such an ID is too short to be
+ * unique, and a node on another node's lease would have that node's time;
+ *  - the lease may get a longer time than was asked for, or may begin much later than now;
+ *  - the quota is near, where the grant has to wait for room like a client's write. */
+static bool must_await_grant(const struct v2_write *self, int64_t ttl_s)
+{
+    struct front *front = self->request->front;
+    const struct replica_view *view = front_view(front);
+    int64_t quota = front->config.quota_bytes;
+    return self->has_missed_lease || v2_auth_enabled(view->mvcc) ||
+           (uint64_t)ttl_s * MS_PER_S < 2 * front->config.election_timeout_ms || !view->leader_id ||
+           view->declines ||
+           (quota > 0 && view->size_in_use_bytes + view->uncounted_bytes > quota - quota / 8);
+}
+
 static void grant(struct v2_write *self)
 {
+    struct front *front = self->request->front;
     uint64_t ttl_s = self->input.params->ttl_s;
     Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     grant.ttl = ttl_s == 0 ? 1 : ttl_s < TTL_MAX_S ? (int64_t)ttl_s : (int64_t)TTL_MAX_S;
-    uint64_t unique = front_next_id(self->request->front);
-    grant.id = V2_LEASE_TAG << 32 | crc32c(0, bytes_of(&unique, sizeof(unique)));
-    propose(self->request, ENTRY_FIELD_LEASE_GRANT, wire_encode_arena(&grant.base, &self->arena),
-            granted);
+    v2_upkeep_revoke_dropped(front);
+    if (must_await_grant(self, grant.ttl)) {
+        uint64_t unique = front_next_id(front);
+        grant.id = V2_LEASE_TAG << 32 | crc32c(0, bytes_of(&unique, sizeof(unique)));
+        propose(self->request, ENTRY_FIELD_LEASE_GRANT,
+                wire_encode_arena(&grant.base, &self->arena), granted);
+        return;
+    }
+    self->input.lease = grant.id = (int64_t)(seed_new() >> 1 | 1);
+    self->input.expiration_ns = v2_expiration_ns((uint64_t)grant.ttl);
+    v2_upkeep_propose(front, ENTRY_FIELD_LEASE_GRANT, wire_encode_arena(&grant.base, &self->arena));
+    attempt(self);
 }
 
 static bool attempt_again(struct request *request)
@@ -240,7 +247,7 @@ static void write_to_store(struct v2_write *self)
     switch (self->plan.step) {
     case V2_STEP_REFUSE:
         if (self->after_barrier)
-            end(self);
+            refuse(self);
         else
             front_read_barrier(front, request, barrier_passed);
         return;
@@ -280,7 +287,7 @@ static void write_to_tree(struct v2_write *self)
         parts += params->path.data[i] == '/';
     if (parts == 0) {
         self->plan.refusal = v2_refusal_at_root(self->input.action);
-        end(self);
+        refuse(self);
     } else if (parts > V2_PARTS_MAX) {
         fail(self, ERR_LIMIT);
     } else {
@@ -317,8 +324,8 @@ static int64_t cost_of(struct v2_write *self)
     const struct replica_view *view = front_view(self->request->front);
     const struct v2_params *params = self->input.params;
     bool is_free = v2_action_removes(self->input.action) ||
-                   (v2_home_of(view) == V2_HOME_TREE && !view->disk_full &&
-                    v2_tree_has_room(view->mvcc, params, &self->arena));
+                   (!view->disk_full && v2_tree_has_room(view->mvcc, params, &self->arena) &&
+                    v2_home_of(view) == V2_HOME_TREE);
     return is_free ? 0 : (int64_t)(params->path.len + params->value.len);
 }
 

@@ -15,7 +15,7 @@ bool v2_keys_own_lease(const struct tree_node *lease_keys, int64_t lease_id)
 {
     if (lease_id >> 32 == V2_LEASE_TAG)
         return true;
-    /* Moved nodes, and those of 0.3.0, have leases without the tag. */
+    /* Moved nodes, and those from before v2 authentication, have leases without the tag. */
     struct lease_keys at;
     lease_keys_seek(&at, lease_keys, lease_id, V2_KEYS_BEGIN);
     if (!lease_keys_valid(&at))

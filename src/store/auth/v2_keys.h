@@ -11,7 +11,8 @@ struct tree_node;
 #define V2_KEYS_BEGIN  BYTES_LIT("\0v2/")
 #define V2_KEYS_END    BYTES_LIT("\0v2;")
 #define V2_KEYS_PREFIX BYTES_LIT("\0v2") /* of all those */
-/* The upper half of the ID of a node's lease. It protects the lease until the node is attached. */
+/* The upper half of the ID of a node's lease, while v2 authentication is on. It protects the lease
+ * until the node is attached. */
 #define V2_LEASE_TAG INT64_C(0x76326c65)
 
 bool v2_keys_overlap(const struct mvcc_span *span);

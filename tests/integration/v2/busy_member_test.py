@@ -11,6 +11,7 @@ from harness import v2
 from harness.client import Client, post
 from harness.cluster import Cluster
 from harness.programs import run
+from harness.waiting import wait_for
 
 ETCD, ETCDCTL, ROUNDS = sys.argv[1:]
 KEYS = 300
@@ -31,9 +32,9 @@ def one_lease_for_a_node(member):
     for number in range(20):
         assert v2.call(member.client, "PUT", "/long", value=number, ttl=9000)[2]["node"]["value"] == str(number)
     assert v2.call(member.client, "PUT", "/long", refresh="true", ttl=9000)[2]["prevNode"]["value"] == "19"
-    assert len(post(member, "lease/leases")["leases"]) == 1
+    wait_for(lambda: len(post(member, "lease/leases")["leases"]) == 1, "only the node's lease is left")
     assert v2.call(member.client, "DELETE", "/long")[0] == 200
-    assert "leases" not in post(member, "lease/leases")
+    wait_for(lambda: "leases" not in post(member, "lease/leases"), "no lease is left")
 
 
 def backups(member):

@@ -8,5 +8,6 @@ process_tests += [
   ['v2-many-waits', 'ordinary', [files('many_waits_test.py'), etcd_exe]],
   ['v2-members', 'ordinary', [files('members_test.py'), etcd_exe]],
   ['v2-plain-output', 'ordinary', [files('plain_output_test.py'), etcd_exe, etcdctl_exe]],
+  ['v2-ttl', 'ordinary', [files('ttl_test.py'), etcd_exe]],
   ['v2-upkeep', 'ordinary', [files('upkeep_test.py'), etcd_exe, etcdctl_exe]],
 ]
