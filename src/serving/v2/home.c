@@ -26,7 +26,8 @@ enum v2_home v2_home_of(const struct replica_view *view)
     if (is_served && view->auth_standing.with_etcd_3_6) /* it crashes on a v2 entry */
         return V2_HOME_STORE;
     /* An empty tree moves too if clients know its indices. */
-    if (v2_history_shows_clients(keys) && !store_is_used(keys))
+    struct v2_tree_event first;
+    if (v2_history_next(keys, 0, &first) && !store_is_used(keys))
         return is_served ? V2_HOME_TREE : V2_HOME_MOVING;
     /* The first node goes where etcd would look for it. But a node in the tree would open the API
      * that v3 authentication keeps closed (guard.c). */

@@ -1,6 +1,7 @@
 /* What the v2 API says: nodes, events, errors, and the heads of its answers. */
 #include "v2/v2_internal.h"
 
+#include "base/number.h"
 #include "base/time_text.h"
 #include "base/units.h"
 #include "state/ids.h"
@@ -8,7 +9,6 @@
 #include "wire/numbers.h"
 #include "wire/splice.h"
 
-#include <stdio.h>
 #include <time.h>
 
 /* ── Events as they are stored ──────────────────────────────────────────────────────────────── */
@@ -87,11 +87,36 @@ err v2_event_decode(struct bytes stored, int64_t index, struct v2_event *ret_eve
 
 /* ── JSON ───────────────────────────────────────────────────────────────────────────────────── */
 
-static err put_time(struct buf *out, int64_t ns)
+/* Room for all of a node but its path and value, so that its buffer seldom grows. */
+#define NODE_BYTES 192
+
+/* A long list goes out in pieces, so the buffer may be empty in the midst of an object. */
+static bool is_first_field(const struct buf *out)
 {
-    char text[TIME_TEXT_BYTES];
-    (void)time_text_format((uint64_t)ns, text);
-    return buf_printf(out, "\"%s\"", text);
+    return out->len && out->data[out->len - 1] == '{';
+}
+
+/* Begins a field of the open object. */
+static err put_name(struct buf *out, struct bytes quoted)
+{
+    if (!is_first_field(out))
+        TRY(buf_append(out, BYTES_LIT(",")));
+    return buf_append(out, quoted);
+}
+
+err v2_put_number(struct buf *out, const char *name, int64_t number)
+{
+    struct bytes text = bytes_str(name);
+    TRY(buf_reserve(out, text.len + sizeof(",\"\":-") + NUMBER_DECIMALS_MAX));
+    char *at = (char *)out->data + out->len;
+    if (!is_first_field(out))
+        *at++ = ',';
+    *at++ = '"';
+    at = mempcpy(at, text.data, text.len);
+    *at++ = '"';
+    *at++ = ':';
+    out->len = (size_t)(number_put_signed(at, number) - (char *)out->data);
+    return OK;
 }
 
 /* Rounded up; negative for an expired node. A v3 client can store any number as the expiration. */
@@ -106,40 +131,34 @@ static int64_t seconds_left(int64_t expiration_ns, int64_t now_ns)
 err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,
                       bool with_value, int64_t now_ns)
 {
-    const char *comma = "";
     TRY(buf_append(out, BYTES_LIT("{")));
     if (path.len > 1) {
-        TRY(buf_append(out, BYTES_LIT("\"key\":")));
+        TRY(put_name(out, BYTES_LIT("\"key\":")));
         TRY(wire_json_write_string(path, WIRE_JSON_GO, out));
-        comma = ",";
     }
     if (with_value && !node->dir) {
-        TRY(buf_printf(out, "%s\"value\":", comma));
+        TRY(put_name(out, BYTES_LIT("\"value\":")));
         TRY(wire_json_write_string(node->value, WIRE_JSON_GO, out));
-        comma = ",";
     }
-    if (node->dir) {
-        TRY(buf_printf(out, "%s\"dir\":true", comma));
-        comma = ",";
-    }
+    if (node->dir)
+        TRY(put_name(out, BYTES_LIT("\"dir\":true")));
     if (node->expiration_ns == 0)
         return OK;
-    TRY(buf_printf(out, "%s\"expiration\":", comma));
-    TRY(put_time(out, node->expiration_ns));
+    char time[TIME_TEXT_BYTES];
+    (void)time_text_format((uint64_t)node->expiration_ns, time);
+    TRY(put_name(out, BYTES_LIT("\"expiration\":")));
+    TRY(wire_json_write_string(bytes_str(time), WIRE_JSON_GO, out));
     int64_t left_s = seconds_left(node->expiration_ns, now_ns);
-    return left_s ? buf_printf(out, ",\"ttl\":%lld", (long long)left_s) : OK;
+    return left_s ? v2_put_number(out, "ttl", left_s) : OK;
 }
 
 err v2_put_node_end(struct buf *out, const struct v2_node *node)
 {
-    const char *comma = out->len && out->data[out->len - 1] == '{' ? "" : ",";
-    if (node->modified) {
-        TRY(buf_printf(out, "%s\"modifiedIndex\":%lld", comma, (long long)node->modified));
-        comma = ",";
-    }
+    if (node->modified)
+        TRY(v2_put_number(out, "modifiedIndex", node->modified));
     int64_t created = v2_node_created(node);
     if (created)
-        TRY(buf_printf(out, "%s\"createdIndex\":%lld", comma, (long long)created));
+        TRY(v2_put_number(out, "createdIndex", created));
     return buf_append(out, BYTES_LIT("}"));
 }
 
@@ -150,7 +169,11 @@ err v2_put_action(struct buf *out, enum v2_action action)
 
 err v2_put_event(struct buf *out, const struct v2_event *event, int64_t now_ns)
 {
-    TRY(buf_printf(out, "{\"action\":\"%s\",\"node\":", v2_action_name(event->action)));
+    TRY(buf_reserve(out, 2 * (NODE_BYTES + event->path.len) + event->node.value.len +
+                             event->before.value.len));
+    TRY(buf_append(out, BYTES_LIT("{\"action\":\"")));
+    TRY(buf_append(out, bytes_str(v2_action_name(event->action))));
+    TRY(buf_append(out, BYTES_LIT("\",\"node\":")));
     TRY(v2_put_node_begin(out, event->path, &event->node, event->has_value, now_ns));
     TRY(v2_put_node_end(out, &event->node));
     if (event->has_before) {
@@ -163,20 +186,17 @@ err v2_put_event(struct buf *out, const struct v2_event *event, int64_t now_ns)
 
 /* ── Answers ────────────────────────────────────────────────────────────────────────────────── */
 
-#define NUMBER_TEXT_MAX 24
-
-static struct bytes number_text(uint64_t number, char text[NUMBER_TEXT_MAX])
+static struct bytes number_text(uint64_t number, char text[NUMBER_DECIMALS_MAX])
 {
-    int len = snprintf(text, NUMBER_TEXT_MAX, "%llu", (unsigned long long)number);
-    return bytes_of(text, (size_t)len);
+    return bytes_of(text, (size_t)(number_put(text, number) - text));
 }
 
 static void begin(struct request *request, unsigned status, int64_t index, bool with_raft,
                   uint64_t length)
 {
     const struct replica_view *view = front_view(request->front);
-    char id[ID_TEXT_MAX], etcd_index[NUMBER_TEXT_MAX], raft_index[NUMBER_TEXT_MAX],
-        term[NUMBER_TEXT_MAX];
+    char id[ID_TEXT_MAX], etcd_index[NUMBER_DECIMALS_MAX], raft_index[NUMBER_DECIMALS_MAX],
+        term[NUMBER_DECIMALS_MAX];
     const struct http_header headers[] = {
         {BYTES_LIT("Content-Type"), BYTES_LIT("application/json")},
         {BYTES_LIT("X-Etcd-Cluster-Id"), bytes_str(id_text(request->front->config.cluster_id, id))},

@@ -21,6 +21,10 @@ struct form {
 static err unescape(struct arena *arena, struct bytes text, bool plus_is_blank,
                     struct bytes *ret_text)
 {
+    if (text.len && !memchr(text.data, '%', text.len) && !memchr(text.data, '+', text.len)) {
+        *ret_text = arena_copy(arena, text);
+        return OK;
+    }
     uint8_t *out = arena_alloc_bytes(arena, text.len + 1);
     size_t n = 0;
     for (size_t i = 0; i < text.len; i++) {

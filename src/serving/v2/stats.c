@@ -94,10 +94,9 @@ static void serve_store(struct request *request, struct bytes request_body)
 {
     struct buf body;
     buf_init(&body, 4096);
-    err e = OK;
+    err e = buf_append(&body, BYTES_LIT("{"));
     for (unsigned i = 0; i <= V2_WATCHERS && err_ok(e); i++)
-        e = buf_printf(&body, "%s\"%s\":%llu", i ? "," : "{", names[i],
-                       (unsigned long long)metric_read(&counts[i]).value);
+        e = v2_put_number(&body, names[i], metric_read(&counts[i]).value);
     if (err_ok(e))
         e = buf_append(&body, BYTES_LIT("}"));
     answer(request, 200, &body, e);

@@ -146,6 +146,8 @@ MUST err v2_event_decode(struct bytes stored, int64_t index, struct v2_event *re
 MUST err v2_put_event(struct buf *out, const struct v2_event *event, int64_t now_ns);
 /* {"action":…} alone. */
 MUST err v2_put_action(struct buf *out, enum v2_action action);
+/* A field of the object that is open. The name needs no escapes. */
+MUST err v2_put_number(struct buf *out, const char *name, int64_t number);
 /* The fields of a node but for the closing brace and the nodes in it; key "" is left out. */
 MUST err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,
                            bool with_value, int64_t now_ns);

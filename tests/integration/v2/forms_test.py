@@ -30,6 +30,7 @@ def main(etcd):
             assert put("value=%s&ttl=9000" % text) == ("set", text, 9)
             assert put("value=" + text, "prevValue=" + text) == ("compareAndSwap", text, 0)
         assert put("value=a&note=" + 70 * "b;" + "dir=true") == ("set", "a", 0)
+        assert put("value=a+b") == ("set", "a b", 0)
         assert put("value=a%3Bttl=1") == ("set", "a;ttl=1", 0)
 
 
