@@ -241,10 +241,20 @@ static err unescape(struct json_scan *self, struct bytes raw, bool is_utf8, stru
     return OK;
 }
 
+static bool is_plain_ascii(uint8_t byte)
+{
+    static const bool plain[256] = {[' ' ... '!'] = 1, ['#' ... '['] = 1, [']' ... '~'] = 1};
+    return plain[byte];
+}
+
 err json_string(struct json_scan *self, struct bytes *ret_text)
 {
     TRY(json_take(self, '"'));
     const uint8_t *from = self->at;
+    const uint8_t *at = from;
+    while (at != self->end && is_plain_ascii(*at))
+        at++;
+    self->at = at;
     bool escaped = false;
     for (;; self->at++) {
         if (self->at == self->end)
@@ -260,8 +270,8 @@ err json_string(struct json_scan *self, struct bytes *ret_text)
         }
     }
     struct bytes raw = bytes_of(from, (size_t)(self->at - from));
+    bool is_utf8 = at == self->at || utf8_valid(raw);
     self->at++;
-    bool is_utf8 = utf8_valid(raw);
     if (!is_utf8 && !self->lenient)
         return ERR_SYNTAX;
     if (escaped || !is_utf8)

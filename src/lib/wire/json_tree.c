@@ -21,6 +21,18 @@ static int by_name_and_place(const void *a, const void *b)
     return order ? order : (left > right) - (left < right);
 }
 
+/* Most objects are small, and comparing all their names is cheaper than sorting them. */
+static bool may_repeat(const struct json *members, size_t count)
+{
+    if (count > 8)
+        return true;
+    for (size_t i = 0; i < count; i++)
+        for (size_t j = 0; j < i; j++)
+            if (bytes_equal(members[i].name, members[j].name))
+                return true;
+    return false;
+}
+
 /* Keeps the last member of each name, and returns how many are left. It sorts, because a directory
  * of the v2 store may have a million members. */
 static size_t drop_repeated(struct json *members, size_t count)
@@ -68,7 +80,8 @@ static err read_items(struct reader *self, unsigned depth_max, struct json *valu
     memcpy(items, self->open.data + outer_bytes, count * sizeof(*items));
     self->open.len = outer_bytes;
     value->items = items;
-    value->count = (uint32_t)(named ? drop_repeated(items, count) : count);
+    value->count =
+        (uint32_t)(named && may_repeat(items, count) ? drop_repeated(items, count) : count);
     return OK;
 }
 

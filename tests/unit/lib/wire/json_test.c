@@ -2,6 +2,7 @@
  * gateway takes and refuses. */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -187,6 +188,27 @@ static void test_write_strings(void **state)
     buf_clear(&out);
     assert_true(err_ok(wire_json_write_string(bytes_of("\xff", 1), WIRE_JSON_GATEWAY, &out)));
     assert_string_equal(out_text(), "\"\xEF\xBF\xBD\"");
+}
+
+static void test_escapes_at_every_place(void **state)
+{
+    static const char plain[] = "abcdefghijklmnopqrst";
+    static const char *const pairs[][2] = {{"\"", "\\\""},
+                                           {"<", "\\u003c"},
+                                           {"\n", "\\n"},
+                                           {"\xff", "\\ufffd"},
+                                           {"\xC3\xA9", "\xC3\xA9"}};
+    for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+        for (int at = 0; at < (int)sizeof(plain); at++) {
+            char text[64], expected[64];
+            (void)snprintf(text, sizeof(text), "%.*s%s%s", at, plain, pairs[i][0], plain + at);
+            (void)snprintf(expected, sizeof(expected), "\"%.*s%s%s\"", at, plain, pairs[i][1],
+                           plain + at);
+            buf_clear(&out);
+            assert_true(err_ok(wire_json_write_string(bytes_str(text), WIRE_JSON_GO, &out)));
+            assert_string_equal(out_text(), expected);
+        }
+    }
 }
 
 static void test_write_limit(void **state)
@@ -478,11 +500,24 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_write_range),    TEST(test_write_txn),     TEST(test_write_kinds),
-        TEST(test_write_strings),  TEST(test_write_limit),   TEST(test_base64),
-        TEST(test_parse_names),    TEST(test_parse_numbers), TEST(test_parse_enums),
-        TEST(test_parse_null),     TEST(test_parse_nested),  TEST(test_parse_strings),
-        TEST(test_parse_broken),   TEST(test_parse_stream),  TEST(test_parse_bombs),
+        TEST(test_write_range),
+        TEST(test_write_txn),
+        TEST(test_write_kinds),
+        TEST(test_write_strings),
+        TEST(test_escapes_at_every_place),
+        TEST(test_base64),
+        TEST(test_write_strings),
+        TEST(test_write_limit),
+        TEST(test_base64),
+        TEST(test_parse_names),
+        TEST(test_parse_numbers),
+        TEST(test_parse_enums),
+        TEST(test_parse_null),
+        TEST(test_parse_nested),
+        TEST(test_parse_strings),
+        TEST(test_parse_broken),
+        TEST(test_parse_stream),
+        TEST(test_parse_bombs),
         TEST(test_there_and_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

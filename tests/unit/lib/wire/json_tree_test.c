@@ -30,6 +30,8 @@ static void strings_are_mended_as_go_mends_them(void **state)
         {"\"\\ud83d\\ud83d\\ude00\"", BYTES_LIT(FFFD "\xF0\x9F\x98\x80")},
         {"\"\xC0\x80\xFF\"", BYTES_LIT(FFFD FFFD FFFD)},
         {"\"\xC3\xA9\xC3\\n\"", BYTES_LIT("\xC3\xA9" FFFD "\n")},
+        {"\"a\xFF\"", BYTES_LIT("a" FFFD)},
+        {"\"a\x7F\\\"b\"", BYTES_LIT("a\x7F\"b")},
         {"\"a\tb\"", BYTES_LIT("a\tb")},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
