@@ -188,6 +188,11 @@ void relay_call_send(struct relay_call *self, struct bytes message)
         rpc_client_call_send(self->rpc, &message, 1, false);
 }
 
+void *relay_call_take(struct relay_call *self, struct bytes *ret_message)
+{
+    return rpc_client_call_take(self->rpc, ret_message);
+}
+
 void relay_call_set_paused(struct relay_call *self, bool paused)
 {
     if (self->paused == paused)

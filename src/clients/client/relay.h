@@ -70,6 +70,9 @@ struct relay_call *relay_call_start(struct relay *self, const struct relay_reque
 bool relay_call_is_sent(const struct relay_call *self);
 /* Drops the message if the call is not sent, or if earlier messages still wait for the server. */
 void relay_call_send(struct relay_call *self, struct bytes message);
+/* Inside `message`, once: hands over its memory, which the caller frees. *ret_message lies in it.
+ */
+void *relay_call_take(struct relay_call *self, struct bytes *ret_message);
 /* No message is delivered while the call is paused. Its window fills, and the server waits. */
 void relay_call_set_paused(struct relay_call *self, bool paused);
 /* Cancels the call. No further event comes. NULL is legal. */

@@ -186,9 +186,19 @@ static err translate(const struct forward *self, struct bytes *response)
     return type ? namespace_leave(proxy->config.namespace, type, &proxy->scratch, response) : OK;
 }
 
+/* A copy of a large answer would cost more than relaying it, because its pages are fresh. */
+static struct payload *keep(struct forward *self, struct bytes message)
+{
+    if (message.len <= RELAY_WINDOW_BYTES)
+        return payload_new(message);
+    void *memory = relay_call_take(self->relayed, &message);
+    return payload_adopt(memory, message);
+}
+
 static void on_message(void *ctx, struct bytes message)
 {
     struct forward *self = ctx;
+    const uint8_t *received = message.data;
     if (!err_ok(translate(self, &message))) {
         abandon(self);
         rpc_call_finish(self->call.rpc, GRPC_INTERNAL,
@@ -199,7 +209,7 @@ static void on_message(void *ctx, struct bytes message)
         relay_call_set_paused(self->relayed, !rpc_call_writable(self->call.rpc));
     } else {
         payload_unref(self->answer);
-        self->answer = payload_new(message);
+        self->answer = message.data == received ? keep(self, message) : payload_new(message);
     }
 }
 

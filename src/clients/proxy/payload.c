@@ -17,10 +17,19 @@ struct payload *payload_new(struct bytes message)
 {
     struct payload *self = malloc(sizeof(*self) + message.len);
     CHECK(self);
-    *self = (struct payload){.refs = 1, .len = message.len};
+    *self = (struct payload){.refs = 1, .len = message.len, .data = (uint8_t *)(self + 1)};
     if (message.len)
-        memcpy(self->data, message.data, message.len);
+        memcpy(self + 1, message.data, message.len);
     memory_bytes += message.len + OVERHEAD_BYTES;
+    return self;
+}
+
+struct payload *payload_adopt(void *memory, struct bytes message)
+{
+    struct payload *self = payload_new(BYTES_NONE);
+    *self =
+        (struct payload){.refs = 1, .len = message.len, .data = message.data, .adopted = memory};
+    memory_bytes += message.len;
     return self;
 }
 
@@ -35,6 +44,7 @@ void payload_unref(struct payload *self)
     if (!self || --self->refs > 0)
         return;
     memory_bytes -= self->len + OVERHEAD_BYTES;
+    free(self->adopted);
     free(self);
 }
 

@@ -7,10 +7,13 @@
 struct payload {
     size_t refs;
     size_t len;
-    uint8_t data[];
+    const uint8_t *data;
+    void *adopted; /* NULL: the bytes follow this struct */
 };
 
 struct payload *payload_new(struct bytes message);
+/* Takes over `memory`, from malloc, in which the message lies. */
+struct payload *payload_adopt(void *memory, struct bytes message);
 struct payload *payload_ref(struct payload *self);
 /* NULL is legal. */
 void payload_unref(struct payload *self);

@@ -2,6 +2,7 @@
 """Calls through the gRPC proxy: cache, namespace, leases, slow clients, member lists and pages."""
 import json
 import os
+import random
 import signal
 import socket
 import sys
@@ -54,6 +55,20 @@ def cache(etcd):
         put(direct, b"k", b"2")
         assert get(side, b"k") == {b"k": b"2"}
         wait_for(lambda: get(side, b"k", b"", True) == {b"k": b"2"}, "the cached answer runs out")
+
+
+def large_answers(etcd):
+    """The proxy keeps a large answer in the buffer that it came in, and serves its cache from there."""
+    with Cluster(etcd) as cluster:
+        for flags in [], ["--namespace=ns/"]:
+            with Proxy(cluster, *flags) as proxy:
+                side = Side(proxy.client)
+                values = {b"%d" % size: random.Random(size).randbytes(size) for size in (65_400, 65_536, 1_000_000)}
+                for key, value in values.items():
+                    put(side, key, value)
+                for key, value in 3 * list(values.items()):
+                    assert get(side, key, b"", True) == {key: value}
+                assert get(side, *ALL) == values
 
 
 def namespace(etcd):
@@ -231,5 +246,5 @@ def pages(etcd):
 
 
 if __name__ == "__main__":
-    leave(run_cases([cache, namespace, renewals, slow_client, abandoned_uploads, unread_answers_in_a_container,
+    leave(run_cases([cache, large_answers, namespace, renewals, slow_client, abandoned_uploads, unread_answers_in_a_container,
                      other_services, ordering, registration, auto_sync, pages], sys.argv[1], only=sys.argv[2:]))
