@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #define READ_BYTES       (64 << 10)
+#define BULKY_BYTES      (8 << 10)
 #define MOVES_PER_READ   4
 #define SOCKETS_PER_PASS 32
 #define LOOKUP_THREADS   4
@@ -44,6 +45,7 @@ struct side {
     bool heard;        /* its peer has sent something */
     bool greeted;      /* its peer began with bytes that a server answers at once */
     bool read_all;     /* its peer sends no more */
+    bool is_bulky;     /* its last bytes came in a large piece */
     bool gone;         /* its peer takes no more */
 };
 
@@ -118,12 +120,17 @@ static bool is_greeting(struct bytes first)
     return first.len >= RECORD_HEAD_BYTES + record && record >= MESSAGE_HEAD_BYTES + message;
 }
 
-/* Behind a full read, more is likely to wait. For a few bytes, splicing would cost more. */
-static void splice_more(struct tcp_gateway *self, struct side *from, struct side *to)
+/* Behind a large piece, more are likely to follow. For a few bytes, splicing would cost more.
+ * Returns false if nothing came. */
+static bool splice_more(struct tcp_gateway *self, struct side *from, struct side *to)
 {
-    for (unsigned i = 0; i < MOVES_PER_READ && may_read(from, to); i++)
-        if (!io_splicer_move(&self->splicer, from->socket.fd, to->socket.fd, &to->unsent))
-            return;
+    size_t total = 0, len = IO_SPLICE_BYTES;
+    for (unsigned i = 0; i < MOVES_PER_READ && len == IO_SPLICE_BYTES && may_read(from, to); i++) {
+        len = io_splicer_move(&self->splicer, from->socket.fd, to->socket.fd, &to->unsent);
+        total += len;
+    }
+    from->is_bulky = total >= BULKY_BYTES;
+    return total > 0;
 }
 
 static void copy(struct tcp_gateway *self, struct side *from, struct side *to)
@@ -138,6 +145,8 @@ static void copy(struct tcp_gateway *self, struct side *from, struct side *to)
         return;
     size_t len = 0;
     from->socket.ready &= ~(unsigned)IO_READY_READ;
+    if (from->is_bulky && splice_more(self, from, to))
+        return;
     err e = io_socket_read(&from->socket, input, READ_BYTES, &len);
     if (err_ok(e)) {
         from->greeted |= !from->heard && is_greeting(bytes_of(input, len));
@@ -145,8 +154,7 @@ static void copy(struct tcp_gateway *self, struct side *from, struct side *to)
         size_t sent = side_write(to, bytes_of(input, len));
         if (sent < len)
             CHECK(err_ok(buf_append(&to->unsent, bytes_of(input + sent, len - sent))));
-        if (len == READ_BYTES)
-            splice_more(self, from, to);
+        from->is_bulky = len >= BULKY_BYTES;
     } else if (!err_is(e, ERR_AGAIN)) {
         from->read_all = true;
         io_socket_shutdown(&to->socket);

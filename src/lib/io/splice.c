@@ -7,13 +7,12 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#define MOVE_BYTES (256 << 10)
-
 err io_splicer_init(struct io_splicer *self)
 {
     if (pipe2(self->fds, O_NONBLOCK | O_CLOEXEC) != 0)
         return err_from_errno(errno);
-    (void)fcntl(self->fds[1], F_SETPIPE_SZ, MOVE_BYTES); /* a smaller pipe moves less at a time */
+    (void)fcntl(self->fds[1], F_SETPIPE_SZ,
+                IO_SPLICE_BYTES); /* a smaller pipe moves less at a time */
     return OK;
 }
 
@@ -29,14 +28,14 @@ static size_t move(int from, int to, size_t bytes)
     return (size_t)MAX(moved, 0);
 }
 
-bool io_splicer_move(struct io_splicer *self, int from, int to, struct buf *rest)
+size_t io_splicer_move(struct io_splicer *self, int from, int to, struct buf *rest)
 {
-    size_t came = move(from, self->fds[1], MOVE_BYTES);
+    size_t came = move(from, self->fds[1], IO_SPLICE_BYTES);
     size_t left = came ? came - move(self->fds[0], to, came) : 0;
     if (left) { /* they would reach the next connection */
         CHECK(err_ok(buf_reserve(rest, left)));
         CHECK(read(self->fds[0], rest->data + rest->len, left) == (ssize_t)left);
         rest->len += left;
     }
-    return came > 0;
+    return came;
 }

@@ -6,6 +6,8 @@
 #include "base/buf.h"
 #include "base/err.h"
 
+#define IO_SPLICE_BYTES (256 << 10)
+
 struct io_splicer {
     int fds[2];
 };
@@ -13,6 +15,7 @@ struct io_splicer {
 /* Fails: the system's errors. */
 MUST err io_splicer_init(struct io_splicer *self);
 void io_splicer_done(struct io_splicer *self);
-/* Moves up to 256 KiB that `from` has now, and appends to `rest` what `to` does not take. Both are
- * plain and do not block. Returns false if nothing came; the next read or write then tells why. */
-bool io_splicer_move(struct io_splicer *self, int from, int to, struct buf *rest);
+/* Moves up to IO_SPLICE_BYTES that `from` has now, and appends to `rest` what `to` does not take.
+ * Both are plain and do not block. Returns how many came; if none, the next read or write then
+ * tells why. */
+size_t io_splicer_move(struct io_splicer *self, int from, int to, struct buf *rest);

@@ -67,6 +67,26 @@ def slow_client(etcd):
         assert slow.makefile("rb").read() == data
 
 
+def pieces_of_any_size(etcd):
+    """Large pieces take another way than small ones. Each arrives whole and at once, and so does the end."""
+    rng = random.Random(2)
+    port, = free_ports(1)
+    with socket.create_server(("127.0.0.1", port)) as server, \
+            Proxy(Cluster(etcd), "--endpoints=127.0.0.1:%d" % port, kind="gateway") as gateway, \
+            connect(gateway) as client, server.accept()[0] as served:
+        served.settimeout(60)
+        ways = [(client, served.makefile("rb")), (served, client.makefile("rb"))]
+        sizes = [rng.choice([1, 100, 8191, 8192, 65536, 262144, 262145, 3 << 20]) for _ in range(60)] + [50_000]
+        for size in sizes:
+            for sender, reader in ways:
+                piece = rng.randbytes(size)
+                threading.Thread(target=sender.sendall, args=(piece,), daemon=True).start()
+                assert reader.read(size) == piece, size
+        for sender, reader in ways:
+            sender.shutdown(socket.SHUT_WR)
+            assert reader.read() == b""
+
+
 def refusals(etcd):
     cluster = Cluster(etcd)
     port, = free_ports(1)
@@ -86,4 +106,4 @@ def refusals(etcd):
 
 
 if __name__ == "__main__":
-    leave(run_cases([outages, probes, slow_client, refusals], sys.argv[1], only=sys.argv[2:]))
+    leave(run_cases([outages, probes, slow_client, pieces_of_any_size, refusals], sys.argv[1], only=sys.argv[2:]))
