@@ -5,17 +5,12 @@
 #include "config/config.h"
 #include "io/lookup.h"
 #include "server/container_health.h"
+#include "server/heap_policy.h"
 #include "server/process_exit.h"
 #include "server/supervisor.h"
 
-#include <malloc.h>
 #include <signal.h>
 #include <unistd.h>
-
-/* By itself, glibc would return the memory of each large message, and the next one would fault it
- * in again, at three times the CPU. */
-#define MMAP_THRESHOLD_BYTES (8 << 20)
-#define TRIM_THRESHOLD_BYTES (4 << 20)
 
 #define O struct proxy_options
 static const struct flag common_flags[] = {
@@ -212,8 +207,7 @@ static int start(const struct proxy_command *command, const void *options)
     arena_init(&process.arena, 4096);
     process_ignore_signals();
     listeners_raise_limit();
-    (void)mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, TRIM_THRESHOLD_BYTES);
+    heap_policy_reuse();
     log_init(&(struct log_config){.level = LOG_INFO, .fds = fds, .fd_count = 1});
     err e = run(&process, command);
     io_loop_free(process.loop);

@@ -51,6 +51,11 @@ void heap_policy_fit(uint64_t memory_bytes, unsigned front_count)
     change_to(lasting);
 }
 
+void heap_policy_reuse(void)
+{
+    apply(&usual);
+}
+
 void heap_policy_frugal(void)
 {
     change_to(&frugal);

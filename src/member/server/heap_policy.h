@@ -12,6 +12,9 @@
  * large. So many fronts in little memory share one heap, and large blocks bypass it, at twice the
  * CPU. */
 void heap_policy_fit(uint64_t memory_bytes, unsigned front_count);
+/* For a proxy, at its start. By itself, glibc would return the memory of each large message, and
+ * the next one would fault it in again, at three times the CPU. */
+void heap_policy_reuse(void);
 /* From now on, freed memory goes back to the system at once. */
 void heap_policy_frugal(void);
 /* Large values may reuse memory again. Does nothing unless the policy is frugal. */
