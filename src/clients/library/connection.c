@@ -7,6 +7,8 @@
 #include "tls/context.h"
 #include "tls/providers.h"
 
+#include <errno.h>
+#include <semaphore.h>
 #include <stdlib.h>
 
 #define REQUEST_TIMEOUT_MS 5000
@@ -16,29 +18,25 @@
 
 /* ── Work for the background thread ─────────────────────────────────────────────────────────── */
 
-/* Lives on the stack of the caller, which waits until the job is finished. */
+/* Lives on the stack of the caller, which waits until the job is finished. A condition variable
+ * would wake the caller while the background thread still holds the mutex. */
 struct job {
     struct io_task task;
-    struct monitor monitor;
-    bool finished;
+    sem_t finished;
 };
 
 static void job_finish(struct job *self)
 {
-    monitor_enter(&self->monitor);
-    self->finished = true;
-    monitor_leave(&self->monitor);
+    CHECK(sem_post(&self->finished) == 0);
 }
 
 static void job_perform(struct job *self, struct io_loop *loop)
 {
-    monitor_init(&self->monitor);
+    CHECK(sem_init(&self->finished, 0, 0) == 0);
     io_loop_post(loop, &self->task);
-    monitor_enter(&self->monitor);
-    while (!self->finished)
-        monitor_wait(&self->monitor, UINT64_MAX);
-    monitor_leave(&self->monitor);
-    monitor_done(&self->monitor);
+    while (sem_wait(&self->finished) != 0)
+        CHECK(errno == EINTR);
+    (void)sem_destroy(&self->finished);
 }
 
 struct function_job {

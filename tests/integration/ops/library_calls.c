@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 
 #define PATIENCE_MS          60000
 #define T                    coracle_text
@@ -143,6 +144,26 @@ static void check_paused_holder(void)
     coracle_lease_close(lease);
 }
 
+static volatile sig_atomic_t alarms;
+
+static void on_alarm(int number)
+{
+    (void)number;
+    alarms = alarms + 1;
+}
+
+/* A signal handler of the program interrupts the wait for an answer, but must not end it. */
+static void check_signals(void)
+{
+    const struct itimerval often = {{0, 200}, {0, 200}}, never = {{0, 0}, {0, 0}};
+    assert(sigaction(SIGALRM, &(struct sigaction){.sa_handler = on_alarm}, NULL) == 0);
+    OK(coracle_put(client, T("/signalled"), T(""), 0, NULL));
+    assert(setitimer(ITIMER_REAL, &often, NULL) == 0);
+    while (alarms < 200)
+        assert(count("/signalled") == 1);
+    assert(setitimer(ITIMER_REAL, &never, NULL) == 0);
+}
+
 static struct coracle_options secure = {.size = sizeof(secure), .request_timeout_ms = PATIENCE_MS};
 
 static void write_over_tls(void)
@@ -180,6 +201,7 @@ int main(int argc, char **argv)
         assert(pthread_create(&threads[i], NULL, take_turns, NULL) == 0);
     for (int i = 0; i < 4; i++)
         pthread_join(threads[i], NULL);
+    check_signals();
     check_paused_holder();
     coracle_close(client);
     return 0;
