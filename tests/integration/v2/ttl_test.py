@@ -38,13 +38,12 @@ def check_lease(member, path):
 
 
 def last_write_counts(member):
-    for path in "/longer", "/for-good", "/refused":
-        put(member, path, value="old", ttl=3)
-    put(member, "/longer", refresh="true", ttl=900)
-    put(member, "/for-good", value="new")
-    assert v2.call(member.client, "PUT", "/refused", value="new", prevValue="other", ttl=900)[0] == 412
+    for path, form, status in [("/longer", {"refresh": "true", "ttl": 900}, 200), ("/for-good", {"value": "new"}, 200),
+                               ("/refused", {"value": "new", "prevValue": "other", "ttl": 900}, 412)]:
+        put(member, path, value="old", ttl=5)
+        assert v2.call(member.client, "PUT", path, **form)[0] == status
     put(member, "/shorter", value="old", ttl=900)
-    put(member, "/shorter", refresh="true", ttl=3)
+    put(member, "/shorter", refresh="true", ttl=5)
     wait_for(lambda: not get(member, "/shorter") and not get(member, "/refused"), "their time is up")
     assert 0 < get(member, "/longer")["ttl"] < 900 and "ttl" not in get(member, "/for-good")
     assert v2.call(member.client, "DELETE", "/longer")[0] == 200
