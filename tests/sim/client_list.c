@@ -66,7 +66,7 @@ static err take_item(struct clients *self, struct list_run *list, struct node *m
                      const struct replica_view *view)
 {
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     TRY(mvcc_view_read(view->mvcc, list->range.item.seq, &record, NULL));
     TRY(mvcc_kv_decode(record.blob, &kv));
     unsigned key =

@@ -46,7 +46,7 @@ static void check_before(struct watcher_run *run, const struct watch_event *even
     struct sim *sim = run->clients->sim;
     struct model_state before = model_get(sim->model, key, event->revision - 1);
     bool wanted = (run->flags & WATCH_PREV_KV) && before.exists && event->revision - 1 >= floor;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     if (wanted != (event->before.len > 0))
         watch_fail(run, wanted ? "no prev_kv" : "a prev_kv that must not be there",
                    event->revision);
@@ -63,7 +63,7 @@ static void check_event(struct watcher_run *run, const struct watch_event *event
                         const struct model_change *changes, size_t count, int64_t floor)
 {
     struct sim *sim = run->clients->sim;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     if (!err_ok(mvcc_kv_decode(event->kv, &kv)))
         watch_fail(run, "an event that cannot be read", event->revision);
     for (size_t i = 0; i < count; i++) {

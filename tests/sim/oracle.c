@@ -219,7 +219,7 @@ bool oracle_read(struct node *member, const struct replica_view *view, unsigned 
     model_key_name(key, name);
     struct mvcc_state state;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     bool found;
     err e = mvcc_view_find(view->mvcc, bytes_str(name), seq, &state, &found, NULL);
     if (err_ok(e) && !found) {

@@ -52,8 +52,8 @@ struct wire_field wire_field_find(struct bytes message, uint32_t number, enum wi
 size_t wire_kv_size(const struct wire_kv *kv)
 {
     return wire_bytes_field_size(KV_FIELD_KEY, kv->key.len) +
-           wire_varint_field_size(KV_FIELD_CREATE_REVISION, (uint64_t)kv->create_revision) +
-           wire_varint_field_size(KV_FIELD_MOD_REVISION, (uint64_t)kv->mod_revision) +
+           wire_varint_field_size(KV_FIELD_CREATE_REVISION, (uint64_t)kv->create) +
+           wire_varint_field_size(KV_FIELD_MOD_REVISION, (uint64_t)kv->mod) +
            wire_varint_field_size(KV_FIELD_VERSION, (uint64_t)kv->version) +
            wire_bytes_field_size(KV_FIELD_VALUE, kv->value.len) +
            wire_varint_field_size(KV_FIELD_LEASE, (uint64_t)kv->lease);
@@ -62,8 +62,8 @@ size_t wire_kv_size(const struct wire_kv *kv)
 uint8_t *wire_put_kv(uint8_t *at, const struct wire_kv *kv)
 {
     at = wire_put_bytes_field(at, KV_FIELD_KEY, kv->key);
-    at = wire_put_varint_field(at, KV_FIELD_CREATE_REVISION, (uint64_t)kv->create_revision);
-    at = wire_put_varint_field(at, KV_FIELD_MOD_REVISION, (uint64_t)kv->mod_revision);
+    at = wire_put_varint_field(at, KV_FIELD_CREATE_REVISION, (uint64_t)kv->create);
+    at = wire_put_varint_field(at, KV_FIELD_MOD_REVISION, (uint64_t)kv->mod);
     at = wire_put_varint_field(at, KV_FIELD_VERSION, (uint64_t)kv->version);
     at = wire_put_bytes_field(at, KV_FIELD_VALUE, kv->value);
     return wire_put_varint_field(at, KV_FIELD_LEASE, (uint64_t)kv->lease);
@@ -106,8 +106,8 @@ err wire_kv_read(struct bytes blob, struct wire_kv *ret_kv)
     const uint8_t *at = blob.data;
     const uint8_t *end = bytes_end(blob);
     TRY(kv_bytes(&at, end, KV_FIELD_KEY, &canonical, &kv.key));
-    TRY(kv_varint(&at, end, KV_FIELD_CREATE_REVISION, &canonical, &kv.create_revision));
-    TRY(kv_varint(&at, end, KV_FIELD_MOD_REVISION, &canonical, &kv.mod_revision));
+    TRY(kv_varint(&at, end, KV_FIELD_CREATE_REVISION, &canonical, &kv.create));
+    TRY(kv_varint(&at, end, KV_FIELD_MOD_REVISION, &canonical, &kv.mod));
     TRY(kv_varint(&at, end, KV_FIELD_VERSION, &canonical, &kv.version));
     TRY(kv_bytes(&at, end, KV_FIELD_VALUE, &canonical, &kv.value));
     TRY(kv_varint(&at, end, KV_FIELD_LEASE, &canonical, &kv.lease));

@@ -190,8 +190,7 @@ struct wire_field wire_field_find(struct bytes message, uint32_t number, enum wi
 
 struct wire_kv {
     struct bytes key;
-    int64_t create_revision;
-    int64_t mod_revision;
+    int64_t create, mod; /* revisions */
     int64_t version;
     struct bytes value;
     int64_t lease;

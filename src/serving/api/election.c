@@ -59,7 +59,7 @@ static bool has_value(struct request *request, struct bytes value)
 {
     const struct contender *self = request->data;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     return err_ok(mvcc_view_read(front_view(request->front)->mvcc, self->own_seq, &record, NULL)) &&
            err_ok(mvcc_kv_decode(record.blob, &kv)) && bytes_equal(kv.value, value);
 }
@@ -228,7 +228,7 @@ static void observe_refuse(struct request *request, const ProtobufCMessage *mess
 static bool observe_leader(struct request *request, int64_t revision, struct bytes blob)
 {
     struct observer *self = request->data;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     err e = mvcc_kv_decode(blob, &kv);
     if (err_ok(e))
         e = access_recheck(request, front_view(request->front));

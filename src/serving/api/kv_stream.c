@@ -84,7 +84,7 @@ static err next_item(struct range_stream *self, const struct mvcc_view *view, un
 
 static err add_key(struct range_stream *self, const struct mvcc_view *view)
 {
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     if (self->is_sorted)
         TRY(mvcc_view_read_key(view, self->item_seq, &kv, &self->range.fault));
     else

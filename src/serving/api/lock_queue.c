@@ -440,7 +440,7 @@ static void older_found(struct request *request, uint64_t seq)
     struct contender *self = request->data;
     const struct mvcc_view *view = front_view(request->front)->mvcc;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     if (seq == 0) {
         self->waited(request);
         return;

@@ -156,7 +156,7 @@ static err show_item(struct answer *self, const struct answer_walk *walk,
         end = wire_put_prefix(frame, walk->field, blob.len);
         runs[1].len = item->len - (size_t)(end - frame);
     } else if (walk->options.keys_only) {
-        struct mvcc_kv kv;
+        struct wire_kv kv;
         TRY(mvcc_kv_decode(blob, &kv));
         struct wire_kv plain = answer_strip(&kv), rest = plain;
         rest.key = BYTES_NONE;

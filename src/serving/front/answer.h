@@ -74,4 +74,4 @@ void answer_splice(struct answer *self, struct answer_walk *walk);
 struct request *answer_request(const struct answer *self);
 
 /* A key as keys_only shows it. */
-struct wire_kv answer_strip(const struct mvcc_kv *kv);
+struct wire_kv answer_strip(const struct wire_kv *kv);

@@ -138,14 +138,14 @@ static err write_item(struct answer *self, const struct mvcc_view *view,
     struct answer_json *json = self->json;
     const struct answer_walk *walk = json->part->walk;
     struct bytes blob;
-    struct mvcc_kv stored;
+    struct wire_kv stored;
     TRY(answer_item_blob(self, walk, view, item, &blob));
     TRY(mvcc_kv_decode(blob, &stored));
     struct wire_kv shown = answer_strip(&stored);
     Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT;
     kv.key = field_of_bytes(shown.key);
-    kv.create_revision = shown.create_revision;
-    kv.mod_revision = shown.mod_revision;
+    kv.create_revision = shown.create;
+    kv.mod_revision = shown.mod;
     kv.version = shown.version;
     kv.lease = shown.lease;
     if (!walk->options.keys_only)

@@ -37,13 +37,11 @@
 _Static_assert(MVCC_RUN_KEY_BYTES_MAX <= COPIED_KEY_BYTES_MAX, "runs are copied");
 
 /* etcd 3.7 leaves out the lease too. Vitess would then take a held lock for free. */
-struct wire_kv answer_strip(const struct mvcc_kv *kv)
+struct wire_kv answer_strip(const struct wire_kv *kv)
 {
-    return (struct wire_kv){.key = kv->key,
-                            .create_revision = kv->create,
-                            .mod_revision = kv->mod,
-                            .version = kv->version,
-                            .lease = kv->lease};
+    struct wire_kv plain = *kv;
+    plain.value = BYTES_NONE;
+    return plain;
 }
 
 static bool walk_is_picked(const struct answer_walk *walk)
@@ -132,7 +130,7 @@ static void return_shares(struct answer *self, struct answer_walk *walk)
 
 static err key_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view)
 {
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     TRY(mvcc_range_item_key(&self->range, view, &kv));
     struct wire_kv plain = answer_strip(&kv);
     size_t inner = wire_kv_size(&plain);
@@ -381,7 +379,7 @@ static void walk_open(struct answer *self, const struct answer_walk *walk)
 
 /* Makes an item for sending. kv: of a walk of keys alone. */
 static err item_again(struct answer *self, const struct answer_walk *walk,
-                      const struct mvcc_state *state, const struct mvcc_kv *kv,
+                      const struct mvcc_state *state, const struct wire_kv *kv,
                       struct answer_item *ret_item)
 {
     item_init(ret_item, state);
@@ -409,7 +407,7 @@ static err next_by_seq(struct answer *self, const struct answer_walk *walk,
     struct mvcc_state state = kept_seq(walk, self->given);
     if (!state.blob_bytes)
         TRY(mvcc_view_state_of(view, state.seq, &state, &self->range.fault));
-    struct mvcc_kv kv = {0};
+    struct wire_kv kv = {0};
     if (walk->options.keys_only)
         TRY(mvcc_view_read_key(view, state.seq, &kv, &self->range.fault));
     return item_again(self, walk, &state, &kv, ret_item);
@@ -430,7 +428,7 @@ static err next_by_range(struct answer *self, const struct answer_walk *walk,
         return ERR_CORRUPT; /* fewer than were measured at this seq */
     if (step == MVCC_RANGE_MORE)
         return OK;
-    struct mvcc_kv kv = {0};
+    struct wire_kv kv = {0};
     if (walk->options.keys_only)
         TRY(mvcc_range_item_key(&self->range, view, &kv)); /* not sorted, so it cannot miss */
     return item_again(self, walk, &self->range.item, &kv, ret_item);

@@ -99,12 +99,12 @@ static err put_spans(struct status_reply *reply, struct mvcc_span rest)
 /* The index knows only the size of the stored KeyValue. */
 static size_t value_bytes(struct bytes key, const struct mvcc_head *head)
 {
-    const struct mvcc_kv empty = {.key = key,
+    const struct wire_kv empty = {.key = key,
                                   .create = head->create,
                                   .mod = head->main,
                                   .version = head->version,
                                   .lease = head->lease};
-    size_t others = mvcc_kv_bytes(&empty) + 1; /* with the value's tag */
+    size_t others = wire_kv_size(&empty) + 1; /* with the value's tag */
     if (head->blob_bytes <= others)
         return 0;
     size_t field = head->blob_bytes - others; /* the value after its length */

@@ -92,7 +92,7 @@ static void wait_cancel(struct request_wait *request_wait)
 static bool event_of(struct feed *self, const struct watch_event *change,
                      struct v2_event *ret_event)
 {
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     struct bytes path;
     if (mvcc_kv_decode(change->kv, &kv).code ||
         bytes_has_prefix(kv.key, BYTES_LIT(V2_ACCOUNT_PREFIX)))

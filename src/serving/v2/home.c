@@ -40,7 +40,7 @@ err v2_number_read(const struct mvcc_view *view, struct bytes key, struct v2_num
 {
     struct mvcc_state state;
     struct mvcc_record record;
-    struct mvcc_kv kv = {0};
+    struct wire_kv kv = {0};
     bool found;
     TRY(mvcc_view_find(view, key, view->seq, &state, &found, NULL));
     if (found) {

@@ -190,7 +190,7 @@ static err copy_back(struct mvcc_store *store, uint64_t seq, int64_t base, bool 
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 256);
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     TRY(mvcc_view_read(mvcc_store_view(store), seq, &record, NULL));
     TRY(mvcc_kv_decode(record.blob, &kv));
     struct v2_node node = {.own_created = true, .modified = base + kv.mod, .value = kv.value};

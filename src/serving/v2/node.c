@@ -107,7 +107,7 @@ err v2_node_decode(struct bytes stored, struct v2_node *ret_node)
 
 err v2_node_of_kv(struct bytes kv, int64_t base, struct v2_node *ret_node)
 {
-    struct mvcc_kv stored;
+    struct wire_kv stored;
     TRY(mvcc_kv_decode(kv, &stored));
     TRY(v2_node_decode(stored.value, ret_node));
     if (ret_node->modified == 0)

@@ -87,13 +87,13 @@ struct bytes mvcc_range_key(struct mvcc_range *self)
 }
 
 err mvcc_range_item_key(struct mvcc_range *self, const struct mvcc_view *view,
-                        struct mvcc_kv *ret_kv)
+                        struct wire_kv *ret_kv)
 {
     const struct mvcc_state *item = &self->item;
     if (range_is_sorted(self))
         return mvcc_view_read_key(view, item->seq, ret_kv, &self->fault);
     CHECK(item->has_meta);
-    *ret_kv = (struct mvcc_kv){.key = mvcc_range_key(self),
+    *ret_kv = (struct wire_kv){.key = mvcc_range_key(self),
                                .create = item->create,
                                .mod = item->main,
                                .version = item->version,
@@ -333,8 +333,6 @@ static err range_walk(struct mvcc_range *self, const struct mvcc_view *view, uns
 }
 
 /* ── Runs of keys ─────────────────────────────────────────────────────────────────────────────── */
-
-/* Fields of mvccpb.KeyValue. */
 
 static size_t kv_size(size_t key_bytes, const struct mvcc_head *head)
 {

@@ -118,7 +118,7 @@ struct bytes mvcc_range_key(struct mvcc_range *self);
 /* The last item of a walk with keys_only, without its value; valid until the next run. Only a
  * sorted walk has to read for it. Fails: as mvcc_range_run. */
 MUST err mvcc_range_item_key(struct mvcc_range *self, const struct mvcc_view *view,
-                             struct mvcc_kv *ret_kv);
+                             struct wire_kv *ret_kv);
 /* A shortcut for lists of keys alone, whose items cost less to send than to get one by one. After
  * an item, it takes the next ones as far as the same leaf of the index has all about them: possibly
  * none, and never the one that reaches the limit. Each is measured as a KeyValue without value and

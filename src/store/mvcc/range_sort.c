@@ -84,7 +84,7 @@ static err sort_value(const struct mvcc_view *view, uint64_t seq, struct bytes *
                       struct revlog_fault *fault)
 {
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     TRY(revlog_peek(view->log, seq, &record, fault));
     TRY(mvcc_kv_decode(record.blob, &kv));
     *ret_value = kv.value;
@@ -315,7 +315,7 @@ static err sort_make_ref(struct mvcc_range *self, const struct mvcc_view *view,
         ref.value = (uint64_t)state->main;
     } else if (self->options.target == MVCC_TARGET_VALUE) {
         struct mvcc_record record;
-        struct mvcc_kv kv;
+        struct wire_kv kv;
         TRY(mvcc_range_read(self, view, state->seq, &record));
         TRY(mvcc_kv_decode(record.blob, &kv));
         for (size_t i = 0; i < 8 && i < kv.value.len; i++)

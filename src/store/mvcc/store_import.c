@@ -24,7 +24,7 @@ err mvcc_import_head(const struct mvcc_import *change, struct bytes *ret_key,
                      struct mvcc_head *ret_head)
 {
     const struct mvcc_record record = record_of(change);
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     bool live = !change->tombstone;
     TRY(mvcc_record_key(&record, ret_key));
     TRY(mvcc_kv_decode(change->blob, &kv));

@@ -32,7 +32,7 @@ static void store_load_end(struct mvcc_store *self)
 
 static err replay_key(struct mvcc_store *self, const struct mvcc_record *record)
 {
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     struct mvcc_head before = {0};
     if (record->kind == MVCC_PUT && record->blob.len == 0)
         return OK; /* a raised revision: store_import.h */

@@ -40,14 +40,14 @@ static void store_append(struct mvcc_store *self, struct mvcc_record *record)
 }
 
 /* A change of a key: the record, then the head that readers find it by. */
-static void store_change(struct mvcc_store *self, const struct mvcc_kv *kv, enum mvcc_kind kind,
+static void store_change(struct mvcc_store *self, const struct wire_kv *kv, enum mvcc_kind kind,
                          const struct mvcc_head *before, struct mvcc_change *ret_change)
 {
     bool live = kind == MVCC_PUT;
     int64_t main = self->revision + 1;
-    size_t blob_bytes = mvcc_kv_bytes(kv);
+    size_t blob_bytes = wire_kv_size(kv);
     uint8_t *blob = store_blob(self, blob_bytes);
-    mvcc_kv_encode(kv, blob);
+    wire_put_kv(blob, kv);
     struct mvcc_record record = {
         .prev = before->seq,
         .main = main,
@@ -86,7 +86,7 @@ err mvcc_txn_put(struct mvcc_store *self, const struct mvcc_put *put,
     bool live = mvcc_head_is_live(&before);
     if ((put->ignore_value || put->ignore_lease) && !live)
         return ERR_KEY_NOT_FOUND;
-    struct mvcc_kv kv = {
+    struct wire_kv kv = {
         .key = put->key,
         .value = put->value,
         .mod = self->revision + 1,
@@ -96,12 +96,12 @@ err mvcc_txn_put(struct mvcc_store *self, const struct mvcc_put *put,
     kv.create = live ? before.create : kv.mod;
     if (put->ignore_value) {
         struct mvcc_record record;
-        struct mvcc_kv old;
+        struct wire_kv old;
         TRY(revlog_read(self->log, before.seq, &record, NULL));
         TRY(mvcc_kv_decode(record.blob, &old));
         kv.value = old.value;
     }
-    if (put->key.len > MVCC_KEY_BYTES_MAX || mvcc_kv_bytes(&kv) > MVCC_BLOB_BYTES_MAX)
+    if (put->key.len > MVCC_KEY_BYTES_MAX || wire_kv_size(&kv) > MVCC_BLOB_BYTES_MAX)
         return ERR_REQUEST_TOO_LARGE;
     store_change(self, &kv, MVCC_PUT, &before, ret_change);
     if (live && kv.lease != before.lease)
@@ -125,7 +125,7 @@ void mvcc_delete_done(struct mvcc_delete *self)
 static void delete_one(struct mvcc_store *self, struct mvcc_delete *del, struct bytes key,
                        const struct mvcc_head *before)
 {
-    struct mvcc_kv kv = {.key = key};
+    struct wire_kv kv = {.key = key};
     struct mvcc_change change;
     store_change(self, &kv, MVCC_TOMBSTONE, before, &change);
     del->deleted++;

@@ -34,7 +34,7 @@ err mvcc_view_read(const struct mvcc_view *self, uint64_t seq, struct mvcc_recor
 
 static bool index_vouches(const struct mvcc_view *self, const struct mvcc_record *record)
 {
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     struct mvcc_head head;
     return err_ok(mvcc_kv_decode(record->blob, &kv)) && kv.key.len > 0 &&
            mvcc_root_find(self->root, kv.key, &head) && head.seq == record->seq &&
@@ -56,7 +56,7 @@ err mvcc_view_read_keys_only(const struct mvcc_view *self, uint64_t seq,
     return OK;
 }
 
-err mvcc_view_read_key(const struct mvcc_view *self, uint64_t seq, struct mvcc_kv *ret_kv,
+err mvcc_view_read_key(const struct mvcc_view *self, uint64_t seq, struct wire_kv *ret_kv,
                        struct revlog_fault *fault)
 {
     struct mvcc_record record;
@@ -196,7 +196,7 @@ err mvcc_view_fill(const struct mvcc_view *self, struct mvcc_state *state,
 {
     if (state->has_meta)
         return OK;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     TRY(mvcc_view_read_key(self, state->seq, &kv, fault));
     state->create = kv.create;
     state->version = kv.version;

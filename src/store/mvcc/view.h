@@ -87,7 +87,7 @@ MUST err mvcc_view_read(const struct mvcc_view *self, uint64_t seq, struct mvcc_
 MUST err mvcc_view_read_keys_only(const struct mvcc_view *self, uint64_t seq,
                                   struct mvcc_record *ret_record, struct revlog_fault *fault);
 /* The same, decoded and with an empty value. */
-MUST err mvcc_view_read_key(const struct mvcc_view *self, uint64_t seq, struct mvcc_kv *ret_kv,
+MUST err mvcc_view_read_key(const struct mvcc_view *self, uint64_t seq, struct wire_kv *ret_kv,
                             struct revlog_fault *fault);
 
 /* A large change that is read in many pieces, over many guards: how far its blob has been checked.

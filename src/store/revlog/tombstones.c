@@ -61,10 +61,10 @@ void tombstones_free(struct tombstones *self)
 /* Appends the KeyValue of the cursor's tombstone to blobs, and returns its length. */
 static size_t blob_append(struct buf *blobs, const struct mvcc_cursor *cursor, struct buf *scratch)
 {
-    struct mvcc_kv kv = {.key = mvcc_cursor_copy_key(cursor, scratch)};
-    size_t bytes = mvcc_kv_bytes(&kv);
+    struct wire_kv kv = {.key = mvcc_cursor_copy_key(cursor, scratch)};
+    size_t bytes = wire_kv_size(&kv);
     CHECK(err_ok(buf_reserve(blobs, bytes)));
-    mvcc_kv_encode(&kv, blobs->data + blobs->len);
+    wire_put_kv(blobs->data + blobs->len, &kv);
     blobs->len += bytes;
     return bytes;
 }

@@ -132,7 +132,7 @@ static void make_newest(struct digesting *self, uint64_t number)
 static err note_change(struct digesting *self, struct bytes key, struct bytes value)
 {
     struct revision_key at;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     if (!revision_key_read(key, &at))
         return ERR_CORRUPT;
     if (at.main > self->compact_revision)
@@ -166,7 +166,7 @@ static err put_change(struct digesting *self, struct bytes key, struct bytes val
     if (at.main <= self->compact_revision) {
         uint64_t number = self->put_count++;
         if (number >= self->noted_count) /* of revision 0, which no store holds */
-            return mvcc_kv_decode(value, &(struct mvcc_kv){0});
+            return mvcc_kv_decode(value, &(struct wire_kv){0});
         if (self->omitted.data[number / 8] >> number % 8 & 1)
             return OK;
     }

@@ -164,7 +164,7 @@ static bool compare_holds_without_key(const Etcdserverpb__Compare *c)
 
 static err compared_value(const struct mvcc_record *record, struct compared *kv)
 {
-    struct mvcc_kv stored;
+    struct wire_kv stored;
     TRY(mvcc_kv_decode(record->blob, &stored));
     kv->value = stored.value;
     return OK;

@@ -199,7 +199,7 @@ static err read_value(const struct mvcc_view *view, struct bytes key, struct byt
     }
     struct mvcc_state state;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     bool found;
     TRY(mvcc_view_find(view, key, view->seq, &state, &found, NULL));
     if (!found || v2_tree_has(view, V2_TREE_EXPORTED))

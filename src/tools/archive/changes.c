@@ -87,7 +87,7 @@ static err take_change(struct archive_parser *self, struct bytes record, struct 
     struct wire_kv kv;
     bool deleted = record.data[0] == RECORD_DELETE;
     if (self->revision == self->after || wire_kv_read(body, &kv).code || kv.key.len == 0 ||
-        kv.mod_revision != (deleted ? 0 : self->revision))
+        kv.mod != (deleted ? 0 : self->revision))
         return ERR_CORRUPT;
     const struct archive_change change = {self->revision, self->sub++, deleted, body};
     self->digest = archive_digest_add(self->digest, record);

@@ -102,7 +102,7 @@ static int64_t key_remove(struct archive_image *self, struct bytes key, uint64_t
 
 static struct archive_entry *entry_add(struct archive_image *self,
                                        const struct archive_change *change,
-                                       const struct mvcc_kv *kv, bool copies)
+                                       const struct wire_kv *kv, bool copies)
 {
     struct archive_entry *entry = malloc(sizeof(*entry) + (copies ? change->blob.len : 0));
     CHECK(entry);
@@ -119,7 +119,7 @@ static struct archive_entry *entry_add(struct archive_image *self,
 
 /* Returns the key's version before the change. */
 static int64_t apply(struct archive_image *self, const struct archive_change *change,
-                     const struct mvcc_kv *kv, uint64_t hash, bool copies)
+                     const struct wire_kv *kv, uint64_t hash, bool copies)
 {
     if (!change->deleted && kv->lease)
         lease_of(self, kv->lease)->keys++;
@@ -145,7 +145,7 @@ int64_t archive_image_last_change(const struct archive_image *self)
 
 struct stored_change {
     struct archive_change change;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     uint64_t hash;
 };
 
@@ -301,7 +301,7 @@ err archive_image_load(struct archive_image *self, struct archive *archive,
 static void on_change(void *ctx, const struct archive_change *change)
 {
     struct archive_image *self = ctx;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     if (change->revision <= self->base_revision)
         return;
     CHECK(err_ok(mvcc_kv_decode(change->blob, &kv))); /* the parser has read it */

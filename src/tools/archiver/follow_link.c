@@ -210,8 +210,8 @@ void link_done(struct link *self)
 struct wire_kv link_kv(const Mvccpb__KeyValue *kv)
 {
     return (struct wire_kv){.key = bytes_of(kv->key.data, kv->key.len),
-                            .create_revision = kv->create_revision,
-                            .mod_revision = kv->mod_revision,
+                            .create = kv->create_revision,
+                            .mod = kv->mod_revision,
                             .version = kv->version,
                             .value = bytes_of(kv->value.data, kv->value.len),
                             .lease = kv->lease};

@@ -137,7 +137,7 @@ static err find_reserved_keys(struct bytes db, struct map *live)
     TRY(bolt_cursor_open(&at, &file, BYTES_LIT("key"), NULL));
     for (;;) {
         struct bytes revision, value;
-        struct mvcc_kv kv;
+        struct wire_kv kv;
         bool found;
         TRY(bolt_cursor_next(&at, &revision, &value, &found, NULL));
         if (!found)

@@ -151,7 +151,7 @@ static void compare_key(struct comparison *self, const struct wire_kv *kv, struc
         __builtin_prefetch(&self->keys[self->next + AHEAD_KEYS + AHEAD_KEYS].entry->change.blob);
         prefetch_start(blob_at(self, self->next + AHEAD_KEYS));
     }
-    if (kv->mod_revision > self->reference->probe.revision)
+    if (kv->mod > self->reference->probe.revision)
         return;
     if (self->next < self->count && bytes_equal(blob_at(self, self->next), bytes_of(blob, len))) {
         self->reference->equal_count++;

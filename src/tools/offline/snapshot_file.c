@@ -153,7 +153,7 @@ err snapshot_file_verify(const struct snapshot_file *self, struct arena *arena,
 struct changes {
     struct bolt_cursor at;
     struct bytes key, value; /* as stored */
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     int64_t main;
     bool tombstone;
     uint64_t user_key; /* hash of the key that changed */

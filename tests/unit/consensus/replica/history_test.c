@@ -173,7 +173,7 @@ static void check_value_at(struct node *n, const struct op *op)
     const struct mvcc_view *view = replica_view_get(n->replica)->mvcc;
     struct mvcc_state found;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     bool is = false;
     uint64_t seq = 0;
     assert_int_equal(mvcc_view_seq_of(view, op->revision, &seq).code, 0);

@@ -180,7 +180,7 @@ void node_get(struct node *n, const char *key, char *ret_value, size_t size, int
     const struct mvcc_view *view = replica_view_get(n->replica)->mvcc;
     struct mvcc_state found;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     bool is = false;
     *ret_mod = 0;
     ret_value[0] = 0;

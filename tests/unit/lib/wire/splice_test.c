@@ -80,12 +80,12 @@ static void test_range_response(void **state)
     struct wire_header header = {.cluster_id = 7, .member_id = 8, .revision = 9, .raft_term = 10};
     struct wire_kv kvs[] = {
         {.key = BYTES_LIT("a"),
-         .create_revision = 2,
-         .mod_revision = 3,
+         .create = 2,
+         .mod = 3,
          .version = 2,
          .value = BYTES_LIT("1"),
          .lease = 5},
-        {.key = BYTES_LIT("b"), .create_revision = 4, .mod_revision = 4, .version = 1},
+        {.key = BYTES_LIT("b"), .create = 4, .mod = 4, .version = 1},
     };
     size_t size = wire_header_field_size(&header) + wire_varint_field_size(MORE, 1) +
                   wire_varint_field_size(COUNT, 1000);
@@ -128,8 +128,8 @@ static void test_kv(void **state)
         assert_true(err_ok(wire_kv_read(blob, &kv)));
         assert_true(bytes_equal(kv.key, bytes_of(msg->key.data, msg->key.len)));
         assert_true(bytes_equal(kv.value, bytes_of(msg->value.data, msg->value.len)));
-        assert_int_equal(kv.create_revision, msg->create_revision);
-        assert_int_equal(kv.mod_revision, msg->mod_revision);
+        assert_int_equal(kv.create, msg->create_revision);
+        assert_int_equal(kv.mod, msg->mod_revision);
         assert_int_equal(kv.version, msg->version);
         assert_int_equal(kv.lease, msg->lease);
         assert_int_equal(wire_kv_size(&kv), blob.len);

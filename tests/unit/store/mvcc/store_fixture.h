@@ -279,11 +279,11 @@ static inline struct model_change *model_add(struct model *self, unsigned key)
     return change;
 }
 
-static inline struct mvcc_kv model_kv(const struct model_change *change)
+static inline struct wire_kv model_kv(const struct model_change *change)
 {
     if (change->tombstone)
-        return (struct mvcc_kv){.key = model_key(change->key)};
-    return (struct mvcc_kv){.key = model_key(change->key),
+        return (struct wire_kv){.key = model_key(change->key)};
+    return (struct wire_kv){.key = model_key(change->key),
                             .value = bytes_str(change->value),
                             .create = change->create,
                             .mod = change->main,
@@ -295,14 +295,14 @@ static inline uint32_t model_hash_change(uint32_t hash, const struct model_chang
 {
     uint8_t key[18] = {0};
     uint8_t blob[128];
-    struct mvcc_kv kv = model_kv(change);
+    struct wire_kv kv = model_kv(change);
     bytes_put_be64(key, (uint64_t)change->main);
     key[8] = '_';
     bytes_put_be64(key + 9, change->sub);
     key[17] = 't';
-    mvcc_kv_encode(&kv, blob);
+    wire_put_kv(blob, &kv);
     hash = crc32c(hash, bytes_of(key, change->tombstone ? 18 : 17));
-    return crc32c(hash, bytes_of(blob, mvcc_kv_bytes(&kv)));
+    return crc32c(hash, bytes_of(blob, wire_kv_size(&kv)));
 }
 
 /* Is this the newest change of its key up to that revision? */

@@ -351,15 +351,15 @@ static void assert_item(struct history *self, struct mvcc_range *range,
 {
     struct mvcc_record record;
     uint8_t blob[128];
-    struct mvcc_kv kv = model_kv(change);
+    struct wire_kv kv = model_kv(change);
     assert_int_equal(range->item.seq, change->seq);
     assert_int_equal(range->item.main, change->main);
     MUST_OK(mvcc_view_read(view, range->item.seq, &record, NULL));
-    mvcc_kv_encode(&kv, blob);
-    assert_true(bytes_equal(record.blob, bytes_of(blob, mvcc_kv_bytes(&kv))));
+    wire_put_kv(blob, &kv);
+    assert_true(bytes_equal(record.blob, bytes_of(blob, wire_kv_size(&kv))));
     assert_int_equal(range->item.blob_bytes, record.blob.len);
     if (range->options.keys_only) {
-        struct mvcc_kv shown;
+        struct wire_kv shown;
         MUST_OK(mvcc_range_item_key(range, view, &shown));
         assert_true(bytes_equal(shown.key, kv.key) && !shown.value.len);
         assert_true(shown.create == kv.create && shown.mod == kv.mod);

@@ -2,10 +2,10 @@
  * One file, because the cases share one rig and its checks of a key's value. */
 #include "store_fixture.h"
 
-static struct mvcc_kv read_kv(struct rig *rig, const char *key, int64_t revision, bool *ret_found)
+static struct wire_kv read_kv(struct rig *rig, const char *key, int64_t revision, bool *ret_found)
 {
     const struct mvcc_view *view = mvcc_store_view(rig->store);
-    struct mvcc_kv kv = {0};
+    struct wire_kv kv = {0};
     struct mvcc_state state;
     struct mvcc_record record;
     uint64_t seq;
@@ -28,7 +28,7 @@ static void assert_value(struct rig *rig, const char *key, int64_t revision, con
                          int64_t create, int64_t version)
 {
     bool found;
-    struct mvcc_kv kv = read_kv(rig, key, revision, &found);
+    struct wire_kv kv = read_kv(rig, key, revision, &found);
     assert_int_equal(found, value != NULL);
     if (!value)
         return;
@@ -86,7 +86,7 @@ static void test_ignore_value_and_lease(void **state)
     assert_int_equal(change.before.lease, 7);
     rig_publish(&rig);
     bool found;
-    struct mvcc_kv kv = read_kv(&rig, "a", 0, &found);
+    struct wire_kv kv = read_kv(&rig, "a", 0, &found);
     assert_true(bytes_equal(kv.value, BYTES_LIT("kept")));
     assert_int_equal(kv.lease, 8);
     put = (struct mvcc_put){.key = BYTES_LIT("a"), .value = BYTES_LIT("x"), .ignore_lease = true};
@@ -575,15 +575,15 @@ static void test_a_start_without_checkpoint_goes_by_the_marks(void **state)
 static void test_kv_bytes(void **state)
 {
     uint8_t out[256];
-    struct mvcc_kv kv = {.key = BYTES_LIT("k"),
+    struct wire_kv kv = {.key = BYTES_LIT("k"),
                          .value = BYTES_LIT("v"),
                          .create = 300,
                          .mod = INT64_MAX,
                          .version = -1,
                          .lease = 1};
-    struct mvcc_kv back;
-    size_t n = mvcc_kv_bytes(&kv);
-    mvcc_kv_encode(&kv, out);
+    struct wire_kv back;
+    size_t n = wire_kv_size(&kv);
+    wire_put_kv(out, &kv);
     MUST_OK(mvcc_kv_decode(bytes_of(out, n), &back));
     assert_true(bytes_equal(back.key, kv.key) && bytes_equal(back.value, kv.value));
     assert_true(back.create == 300 && back.mod == INT64_MAX && back.version == -1 &&
@@ -632,7 +632,7 @@ static void sort_by_value(struct rig *rig, unsigned count, unsigned budget, unsi
                                          .order = MVCC_ORDER_DESCEND};
     struct mvcc_range range;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     unsigned items = 0;
     *ret_slices = 0;
     mvcc_range_init(&range, &options, view->seq);

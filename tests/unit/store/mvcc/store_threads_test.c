@@ -113,7 +113,7 @@ static void check_pair(const struct mvcc_view *view, uint64_t seq, unsigned pair
         char key[24];
         struct mvcc_state state;
         struct mvcc_record record;
-        struct mvcc_kv kv;
+        struct wire_kv kv;
         snprintf(key, sizeof(key), "pair/%04u/%c", pair, 'a' + half);
         MUST_OK(mvcc_view_find(view, bytes_str(key), seq, &state, &there[half], NULL));
         if (!there[half])

@@ -200,7 +200,7 @@ const char *value_at(struct fixture *f, const char *key, uint64_t seq)
     const struct mvcc_view *view = mvcc_store_view(state_store(f->state));
     struct mvcc_state found;
     struct mvcc_record record;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     bool is = false;
     const char *text = "";
     assert_int_equal(mvcc_view_find(view, bytes_str(key), seq, &found, &is, NULL).code, 0);

@@ -423,17 +423,17 @@ struct change {
     int64_t main;
     uint64_t sub;
     bool tombstone;
-    struct mvcc_kv kv;
+    struct wire_kv kv;
 };
 
 static err import(struct mvcc_store *store, const struct change *change)
 {
     uint8_t blob[128];
-    mvcc_kv_encode(&change->kv, blob);
+    wire_put_kv(blob, &change->kv);
     struct mvcc_import one = {.main = change->main,
                               .sub = change->sub,
                               .tombstone = change->tombstone,
-                              .blob = bytes_of(blob, mvcc_kv_bytes(&change->kv))};
+                              .blob = bytes_of(blob, wire_kv_size(&change->kv))};
     return mvcc_store_import(store, &one);
 }
 

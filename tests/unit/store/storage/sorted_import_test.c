@@ -32,11 +32,11 @@ static void give_history(err (*import)(void *ctx, const struct mvcc_import *chan
         (void)snprintf(key, sizeof(key), "%-400u", number); /* long enough for several runs */
         bool deletes = versions[number] && prng_below(&prng, 5) == 0;
         versions[number] = deletes ? 0 : versions[number] + 1;
-        struct mvcc_kv kv = {.key = bytes_str(key)};
+        struct wire_kv kv = {.key = bytes_str(key)};
         if (!deletes)
-            kv = (struct mvcc_kv){kv.key, BYTES_LIT("v"), 2, main, versions[number], main % 3};
-        mvcc_kv_encode(&kv, blob);
-        struct mvcc_import change = {main, 0, deletes, bytes_of(blob, mvcc_kv_bytes(&kv))};
+            kv = (struct wire_kv){kv.key, 2, main, versions[number], BYTES_LIT("v"), main % 3};
+        wire_put_kv(blob, &kv);
+        struct mvcc_import change = {main, 0, deletes, bytes_of(blob, wire_kv_size(&kv))};
         struct mvcc_import bump = {.main = main};
         MUST_OK(import(ctx, main == CHANGES / 2 ? &bump : &change));
     }
@@ -71,7 +71,7 @@ static void import_end(struct rig *rig, const struct checkpoint_source *source,
 static bool creates_its_key(struct rig *rig, uint64_t seq)
 {
     struct mvcc_record record;
-    struct mvcc_kv kv = {0};
+    struct wire_kv kv = {0};
     MUST_OK(revlog_read(rig->log, seq, &record, NULL));
     if (record.kind == MVCC_PUT && record.blob.len)
         MUST_OK(mvcc_kv_decode(record.blob, &kv));

@@ -214,7 +214,7 @@ static const struct change *before_of(const struct world *self, const struct cha
 
 static void check_kv(struct bytes blob, const struct change *change)
 {
-    struct mvcc_kv kv;
+    struct wire_kv kv;
     MUST_OK(mvcc_kv_decode(blob, &kv));
     assert_true(bytes_equal(kv.key, key_name(change->key)));
     if (change->is_delete)
@@ -257,7 +257,7 @@ static void check_bytes(struct bytes field, const struct watch_event *event)
             before = part.bytes;
     }
     MUST_OK(wire_field_iter_end(&iter));
-    struct mvcc_kv decoded;
+    struct wire_kv decoded;
     MUST_OK(mvcc_kv_decode(kv, &decoded));
     assert_int_equal(type, event->is_delete);
     assert_int_equal(decoded.mod, event->revision);
