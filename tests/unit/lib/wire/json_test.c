@@ -505,8 +505,6 @@ int main(void)
         TEST(test_write_kinds),
         TEST(test_write_strings),
         TEST(test_escapes_at_every_place),
-        TEST(test_base64),
-        TEST(test_write_strings),
         TEST(test_write_limit),
         TEST(test_base64),
         TEST(test_parse_names),
