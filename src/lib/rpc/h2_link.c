@@ -264,7 +264,9 @@ void h2_stream_put_message(struct h2_stream *self, const struct bytes *parts, un
 
 void h2_stream_put_source(struct h2_stream *self, const struct rpc_data_source *source)
 {
+    size_t before = outbox_held(&self->outbox);
     outbox_put_source(&self->outbox, self->link->pool, source);
+    h2_link_count_unsent(self->link, before, outbox_held(&self->outbox));
     h2_stream_resume(self);
 }
 

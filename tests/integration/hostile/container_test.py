@@ -31,8 +31,8 @@ READS = [("Range", ONE),
 
 
 @contextlib.contextmanager
-def contained():
-    cluster = Cluster(ETCD)
+def contained(*flags):
+    cluster = Cluster(ETCD, flags=list(flags))
     member, = cluster.members
     member.wrapper = made_up_host(cluster.dir, {"memory.max": LIMIT_KIB << 10})
     with cluster, cluster.logs_on_failure(), contextlib.ExitStack() as stack:
@@ -77,8 +77,25 @@ def small_answers_that_nobody_reads_are_not_copied():
         return "%d MiB at most" % (peak_kib >> 10)
 
 
+def calls_wait_behind_unread_answers_of_any_size():
+    """A serializable read is answered before the next one begins."""
+    read = rpc.RangeRequest(key=b"one", serializable=True).SerializeToString()
+    calls = b"".join(hb.grpc_call("/etcdserverpb.KV/Range", read, n) for n in range(1, 2000, 2))
+    for size in 30_000, 100_000:
+        with contained() as (member, stack), Client(member) as client:
+            client.put(b"one", bytes(size))
+            for _ in range(30):
+                s = stack.enter_context(hb.connect(member.client))
+                s.settimeout(PATIENCE_S)
+                s.sendall(hb.opening() + calls + hb.frame(hb.PING, 0, 0, bytes(8)))
+                assert hb.Frames(s).until(hb.PING), "closed"
+            assert len(client.get(b"one").kvs[0].value) == size
+            assert member.calls("Range") < 10000, member.calls("Range")
+            assert not CHECKS_MEMORY or member.memory_kib("VmHWM") < LIMIT_KIB, member.memory_kib("VmHWM")
+
+
 def a_crowd_of_watching_connections_leaves_room_for_streams():
-    with contained() as (member, stack):
+    with contained("--client-threads=8") as (member, stack):  # the most that a member chooses here
         heads, create = hb.grpc_headers("/etcdserverpb.Watch/Watch"), hb.grpc_message(hb.field(1, hb.field(1, b"k")))
         total = 0
         for connections, streams in ((1000, 6), (1, 200)):
@@ -93,5 +110,6 @@ def a_crowd_of_watching_connections_leaves_room_for_streams():
 if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
-run_cases([small_answers_that_nobody_reads_are_not_copied, a_crowd_of_watching_connections_leaves_room_for_streams])
+run_cases([small_answers_that_nobody_reads_are_not_copied, calls_wait_behind_unread_answers_of_any_size,
+           a_crowd_of_watching_connections_leaves_room_for_streams])
 leave(0)
