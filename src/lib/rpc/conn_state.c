@@ -37,11 +37,9 @@ bool h2_server_full(const struct h2_server *self)
     const struct rpc_pool *pool = conn->pool;
     size_t all = pool->unsent_bytes + pool->unsent_elsewhere_bytes;
     size_t max = pool->limits.unsent_bytes_max;
-    size_t left = all < max ? max - all : 0;
-    size_t most = pool->limits.conn_unsent_bytes_max;
     /* The more other connections leave unread, the lower this connection's limit. */
-    if (left < most)
-        most = left > UNSENT_BYTES_MIN ? left : UNSENT_BYTES_MIN;
-    return self->link.unsent_bytes > most ||
+    size_t left = all + UNSENT_BYTES_MIN < max ? max - all : UNSENT_BYTES_MIN;
+    return self->link.unsent_bytes + self->link.sourced_bytes > left ||
+           self->link.unsent_bytes > pool->limits.conn_unsent_bytes_max ||
            (conn->handler->call_room && !conn->handler->call_room(conn->ctx));
 }

@@ -4,6 +4,18 @@
 
 #include <sys/param.h>
 
+/* The memory behind a data source, whatever its length: the call, and its owner's state. */
+#define SOURCE_HOLDS_BYTES ((size_t)5 << 10)
+
+static void count_source(struct h2_stream *self)
+{
+    bool has_source = self->outbox.source_bytes > 0;
+    size_t growth = (size_t)(has_source - self->has_source) * SOURCE_HOLDS_BYTES; /* may wrap */
+    self->has_source = has_source;
+    self->link->sourced_bytes += growth;
+    self->link->pool->unsent_bytes += growth;
+}
+
 #define TURN_BYTES 16384
 
 void h2_link_init(struct h2_link *self, struct rpc_pool *pool, struct out *out,
@@ -71,6 +83,7 @@ static int send_data_callback(nghttp2_session *session, nghttp2_frame *frame,
     size_t held = outbox_held(&stream->outbox);
     outbox_frame(&stream->outbox, link->out, length);
     h2_link_count_unsent(link, held, outbox_held(&stream->outbox));
+    count_source(stream);
     link->sent_headers_or_data = true;
     link->data_sent_bytes += length;
     count_turn(stream, length);
@@ -225,6 +238,7 @@ void h2_stream_done(struct h2_stream *self)
         link->last_used = NULL;
     h2_link_count_unsent(link, outbox_held(&self->outbox), 0);
     outbox_done(&self->outbox, link->pool);
+    count_source(self);
     inbox_done(&self->inbox);
     self->awaits_message = false;
     self->head_bytes = 0;
@@ -264,9 +278,8 @@ void h2_stream_put_message(struct h2_stream *self, const struct bytes *parts, un
 
 void h2_stream_put_source(struct h2_stream *self, const struct rpc_data_source *source)
 {
-    size_t before = outbox_held(&self->outbox);
     outbox_put_source(&self->outbox, self->link->pool, source);
-    h2_link_count_unsent(self->link, before, outbox_held(&self->outbox));
+    count_source(self);
     h2_stream_resume(self);
 }
 
@@ -276,6 +289,7 @@ void h2_stream_reset(struct h2_stream *self, uint32_t http2_error)
         return;
     h2_link_count_unsent(self->link, outbox_held(&self->outbox), 0);
     outbox_done(&self->outbox, self->link->pool);
+    count_source(self);
     self->finishing = true;
     if (nghttp2_submit_rst_stream(self->link->session, NGHTTP2_FLAG_NONE, self->id, http2_error) !=
         0)

@@ -51,7 +51,8 @@ struct h2_link {
     struct list work;       /* those with something to tell, h2_stream.work */
     struct list next_round; /* those that wait for their next turn, h2_stream.turn */
     uint32_t round, round_turns, stream_count;
-    size_t unsent_bytes; /* held in outboxes */
+    size_t unsent_bytes;  /* held in outboxes */
+    size_t sourced_bytes; /* held by the streams whose outboxes have data sources */
     struct h2_window window;
     uint32_t announce_streams; /* put into the first SETTINGS; UINT32_MAX: not */
     bool settings_went;        /* the first SETTINGS are in the output */
@@ -81,6 +82,7 @@ struct h2_stream {
     bool finishing;                          /* nothing more will be put into the outbox */
     bool with_trailers;                      /* the end is trailers, not END_STREAM of DATA */
     bool ended;                              /* its last frame is framed */
+    bool has_source;                         /* as link->sourced_bytes has counted it */
     bool blocked;                            /* was not writable */
     bool tell_writable;
     bool remote_closed;  /* END_STREAM came */

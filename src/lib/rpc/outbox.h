@@ -31,11 +31,9 @@ struct outbox {
 };
 
 void outbox_done(struct outbox *self, struct rpc_pool *pool);
-/* The memory behind a data source, whatever its length: the call, and its owner's state. */
-#define OUTBOX_SOURCE_HOLDS_BYTES ((size_t)8 << 10)
 static inline size_t outbox_held(const struct outbox *self)
 {
-    return self->bytes - self->source_bytes + (self->source_bytes ? OUTBOX_SOURCE_HOLDS_BYTES : 0);
+    return self->bytes - self->source_bytes;
 }
 /* A gRPC message of len bytes, with its prefix. If the parts are shorter, a data source with the
  * rest must follow. Small messages share a block of up to 8 KiB, twice as large as the last. */

@@ -34,7 +34,7 @@ struct rpc_pool {
     size_t bodies_bytes;      /* of HTTP requests, collected so far */
     size_t arriving_elsewhere_bytes, bodies_elsewhere_bytes, unsent_elsewhere_bytes;
     size_t arriving_bytes; /* of HTTP/2 calls whose messages are not whole (h2_window.c) */
-    size_t unsent_bytes;   /* in the queues of connections, and held in outboxes of streams */
+    size_t unsent_bytes;   /* in the queues of connections, and held by streams for their output */
 
     struct page_runs session_pages; /* h2_memory.c */
     nghttp2_mem mem;                /* for the HTTP/2 sessions of clients */

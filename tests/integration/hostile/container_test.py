@@ -37,6 +37,8 @@ def contained(*flags):
     member.wrapper = made_up_host(cluster.dir, {"memory.max": LIMIT_KIB << 10})
     with cluster, cluster.logs_on_failure(), contextlib.ExitStack() as stack:
         yield member, stack
+        stack.close()
+        wait_for(lambda: member.metric('coracle_client_memory_bytes{use="responses"}') < 64 << 10, "the responses are uncounted")
 
 
 def ask(member, stack, count):
