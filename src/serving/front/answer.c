@@ -54,6 +54,12 @@ bool answer_is_small(const struct request *request, size_t bytes)
             bytes <= rpc_pool_call_unsent_bytes_max(request->front->conns.pool));
 }
 
+bool answer_stays_small(struct answer *self, size_t bytes)
+{
+    self->is_large = self->is_large || !answer_is_small(self->request, bytes);
+    return !self->is_large;
+}
+
 struct answer *answer_new(struct request *request)
 {
     struct answer *self = ARENA_NEW(&request->arena, struct answer);
@@ -370,7 +376,7 @@ static err gather_item(struct answer *self, const struct answer_walk *walk,
 {
     struct bytes blob;
     TRY(answer_item_blob(self, walk, view, item, &blob));
-    TRY(buf_reserve(out, item->len));
+    TRY(buf_reserve(out, FRAME_BYTES_MAX + blob.len));
     uint8_t *at = wire_put_message_field(out->data + out->len, walk->field, blob);
     out->len = (size_t)(at - out->data);
     return OK;
@@ -457,14 +463,14 @@ static bool answer_send(struct answer *self, const struct mvcc_view *view)
 {
     struct request *request = self->request;
     count_lists(self);
-    if (request->exchange && !answer_is_small(request, self->walk_bytes + self->tail.len))
+    if (request->exchange && !answer_stays_small(self, self->walk_bytes + self->tail.len))
         answer_json_begin(self);
     self->compose(self, self->ctx);
     if (self->tail.len && !self->json) {
         part_add(self)->literal = buf_bytes(&self->tail);
         self->len += self->tail.len;
     }
-    if (!self->json && (request->exchange || answer_is_small(request, self->len))) {
+    if (!self->json && (request->exchange || answer_stays_small(self, self->len))) {
         send_gathered(self, view);
         return false;
     }

@@ -47,6 +47,7 @@ struct answer {
     struct answer_walk *measuring; /* being measured */
     struct mvcc_range range;       /* its walk, then the walk of the part being sent */
     bool range_open;
+    bool is_large;           /* see answer_stays_small */
     bool has_fetched;        /* measuring has waited for the disk */
     bool item_open;          /* the range has given it, and it is being looked at */
     struct answer_item item; /* this one */
@@ -71,6 +72,10 @@ struct answer {
     const struct answer_note *gap;             /* its next one */
     struct answer_json *json;                  /* NULL: not as JSON, or small */
 };
+
+/* Whether the answer, which has grown to this size, is still to be copied. A no is final, also if
+ * the crowd that caused it goes: measuring has then dropped what copying needs. */
+bool answer_stays_small(struct answer *self, size_t bytes);
 
 /* ── answer_walk.c ── */
 

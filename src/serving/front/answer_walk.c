@@ -84,9 +84,9 @@ static err item_check(struct answer *self, const struct mvcc_view *view, unsigne
     return OK;
 }
 
-static bool may_stay_small(const struct answer *self, const struct answer_walk *walk)
+static bool may_stay_small(struct answer *self, const struct answer_walk *walk)
 {
-    return answer_is_small(self->request, self->walk_bytes + walk->bytes + self->item.len);
+    return answer_stays_small(self, self->walk_bytes + walk->bytes + self->item.len);
 }
 
 /* See answer.h. A write cannot be repeated, and the gateway cannot ask for a repetition.

@@ -96,6 +96,32 @@ def calls_wait_behind_unread_answers_of_any_size():
             assert not CHECKS_MEMORY or member.memory_kib("VmHWM") < LIMIT_KIB, member.memory_kib("VmHWM")
 
 
+def lists_of_keys_outlast_a_crowd():
+    """They are measured while only the smallest answers are copied, and sent when that is over."""
+    def begun(stack, request, count, **settings):
+        s = stack.enter_context(hb.connect(member.client))
+        s.settimeout(PATIENCE_S)
+        before = member.calls("Range")
+        s.sendall(hb.opening(**settings) + b"".join(
+            hb.grpc_call("/etcdserverpb.KV/Range", request.SerializeToString(), n) for n in range(1, 2 * count, 2)))
+        wait_for(lambda: member.calls("Range") == before + count, "the reads have begun")
+        return s
+
+    with contained("--client-threads=1") as (member, stack), Client(member) as client:
+        for n in range(5):
+            revision = client.put(b"k/a%d" % n + b"x" * 1100, bytes(100_000)).header.revision
+        for n in range(400):  # the filter takes many slices to pass over these
+            client.txn(*[rpc.RequestOp(request_put=rpc.PutRequest(key=b"k/z%03d%03d" % (n, i))) for i in range(128)])
+        keys = rpc.RangeRequest(key=b"k/", range_end=b"k0", keys_only=True, serializable=True, max_mod_revision=revision)
+        expected = answers(begun(stack, keys, 1), 1)
+        assert 5500 < len(expected[0]) < 32000
+        with contextlib.ExitStack() as crowd:
+            for _ in range(4):
+                begun(crowd, rpc.RangeRequest(key=b"k/a0" + b"x" * 1100, serializable=True), 300, window=0)
+            reader = begun(stack, keys, CALLS)
+        assert answers(reader, CALLS) == expected * CALLS
+
+
 def a_crowd_of_watching_connections_leaves_room_for_streams():
     with contained("--client-threads=8") as (member, stack):  # the most that a member chooses here
         heads, create = hb.grpc_headers("/etcdserverpb.Watch/Watch"), hb.grpc_message(hb.field(1, hb.field(1, b"k")))
@@ -113,5 +139,5 @@ if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
 run_cases([small_answers_that_nobody_reads_are_not_copied, calls_wait_behind_unread_answers_of_any_size,
-           a_crowd_of_watching_connections_leaves_room_for_streams])
+           lists_of_keys_outlast_a_crowd, a_crowd_of_watching_connections_leaves_room_for_streams])
 leave(0)
