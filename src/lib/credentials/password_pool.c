@@ -42,12 +42,14 @@ struct password_job {
     struct work work;
     struct login_digest digest; /* of a check whose turn has come, if has_digest */
     bool has_digest;
+    bool ran_bcrypt;
     struct password_pool *pool;
     struct fair_item item;
     atomic_bool queued; /* changed under the pool's lock */
     struct io_task task;
     struct io_loop *loop;
-    void (*done)(void *ctx, err result, const struct password_hash *hash); /* NULL: cancelled */
+    /* NULL: cancelled */
+    void (*done)(void *ctx, err result, const struct password_hash *hash, bool ran_bcrypt);
     void *ctx;
 };
 
@@ -97,7 +99,7 @@ static void job_report(struct io_task *task)
 {
     struct password_job *job = LIST_ENTRY(task, struct password_job, task);
     if (job->done)
-        job->done(job->ctx, job->work.result, &job->work.hash);
+        job->done(job->ctx, job->work.result, &job->work.hash, job->ran_bcrypt);
     free(job);
 }
 
@@ -214,6 +216,7 @@ static void finish_hashed(struct password_pool *self, struct password_job *job, 
 {
     if (job->has_digest && err_ok(result))
         login_cache_add(&self->logins, &job->digest, clock_mono_ms());
+    job->ran_bcrypt = true;
     job_finish(job, result);
 }
 

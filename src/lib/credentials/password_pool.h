@@ -36,7 +36,7 @@ struct password_request {
     /* Called once, in a later pass of `loop`, unless the job is cancelled. The job is then gone.
      * `result` is OK, ERR_AUTH_FAILED for a wrong password, ERR_REQUEST_TOO_MANY_REQUESTS (rule 4),
      * ERR_STOPPED, or an error of password_hash. `hash` is valid during the call. */
-    void (*done)(void *ctx, err result, const struct password_hash *hash);
+    void (*done)(void *ctx, err result, const struct password_hash *hash, bool ran_bcrypt);
     void *ctx;
 };
 

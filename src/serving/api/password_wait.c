@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 
-/* Roughly. It lets `etcdctl top` find a client that logs in for each call. */
+/* Roughly. It lets `etcdctl top` find a client whose logins are costly. */
 #define BCRYPT_ROUND_NS UINT64_C(60000)
 
 static void cancel(struct request_wait *base)
@@ -16,12 +16,12 @@ static void note_revision(struct front *front)
                                 front_view(front)->mvcc->revision);
 }
 
-static void done(void *ctx, err result, const struct password_hash *hash)
+static void done(void *ctx, err result, const struct password_hash *hash, bool ran_bcrypt)
 {
     struct password_wait *self = ctx;
     struct front *front = self->request->front;
     self->request->wait = NULL;
-    if (err_ok(result) || err_is(result, ERR_AUTH_FAILED)) /* else no worker has run it */
+    if (ran_bcrypt)
         self->request->tab.counts[TOP_CPU_NS] += BCRYPT_ROUND_NS
                                                  << front->config.identity.bcrypt_cost;
     front_guard_enter(front);

@@ -138,6 +138,20 @@ def add_users(member):
     return names
 
 
+def charges_only_the_first_login():
+    with Cluster(ETCD, flags=["--bcrypt-cost=10"]) as cluster:
+        member = cluster.members[0]
+        add_users(member)
+        for _ in range(20):
+            post(member, "auth/authenticate", {"name": "root", "password": "secret"})
+
+        def logins():
+            shown = ctl(member, "--user=root:secret", "top", "--by=method", "-w", "json").stdout
+            return by_name(json.loads(shown)).get(b"etcdserverpb.Auth/Authenticate", {})
+        wait_for(lambda: logins().get("calls", 0) >= 20, logins)
+        assert 60e6 < logins()["cpu_ns"] < 600e6, logins()  # one bcrypt counts as 61 ms
+
+
 def names_users_behind_a_proxy():
     with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster, Proxy(cluster) as proxy, Client(proxy) as client:
         member = cluster.members[0]
@@ -154,7 +168,7 @@ def names_users_behind_a_proxy():
         assert '  "%s/"\n' % NASTY_SHOWN in text and "secret" not in text, text
         assert_harmless(text)
         logins = by_name(json.loads(shown("--by=method", "-w", "json")))[b"etcdserverpb.Auth/Authenticate"]
-        assert logins["cpu_ns"] > 500000 * logins["calls"], logins
+        assert logins["cpu_ns"] > 500000 * len(names), logins
         for command in "top", "du":
             for words, why in ([], "user name is empty"), (["--user=%s:secret" % ("u" * 100)], "permission denied"):
                 done = ctl(proxy, *words, command, status=1)
@@ -248,6 +262,6 @@ def forgets_after_a_minute():
 
 if __name__ == "__main__":
     ORDINARY = [counts_what_happened, counts_open_streams, finds_one_among_5000, names_users_behind_a_proxy,
-                names_certificates_and_addresses, adds_up_a_mixed_cluster, refreshes_on_a_terminal]
+                charges_only_the_first_login, names_certificates_and_addresses, adds_up_a_mixed_cluster, refreshes_on_a_terminal]
     run_cases(ORDINARY + [forgets_after_a_minute], only=sys.argv[2:] or [case.__name__ for case in ORDINARY])
     leave()

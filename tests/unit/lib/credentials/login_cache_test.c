@@ -66,7 +66,7 @@ struct rig {
     char results[8]; /* in the order of the answers: + or - */
 };
 
-static void on_done(void *ctx, err result, const struct password_hash *hash)
+static void on_done(void *ctx, err result, const struct password_hash *hash, bool ran_bcrypt)
 {
     struct rig *self = ctx;
     answer_count++;

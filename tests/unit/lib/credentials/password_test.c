@@ -78,7 +78,7 @@ struct outcome {
     struct password_hash hash;
 };
 
-static void on_done(void *ctx, err result, const struct password_hash *hash)
+static void on_done(void *ctx, err result, const struct password_hash *hash, bool ran_bcrypt)
 {
     struct outcome *outcome = ctx;
     *outcome = (struct outcome){outcome->reports + 1, result, *hash};
