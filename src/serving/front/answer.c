@@ -47,19 +47,6 @@ static void release(struct request *request)
     mvcc_pin_drop(request->front->config.pins, &self->pin);
 }
 
-bool answer_is_small(const struct request *request, size_t bytes)
-{
-    return bytes <= ANSWER_SMALL_BYTES &&
-           (request->exchange ||
-            bytes <= rpc_pool_call_unsent_bytes_max(request->front->conns.pool));
-}
-
-bool answer_stays_small(struct answer *self, size_t bytes)
-{
-    self->is_large = self->is_large || !answer_is_small(self->request, bytes);
-    return !self->is_large;
-}
-
 struct answer *answer_new(struct request *request)
 {
     struct answer *self = ARENA_NEW(&request->arena, struct answer);

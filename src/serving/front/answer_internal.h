@@ -73,12 +73,11 @@ struct answer {
     struct answer_json *json;                  /* NULL: not as JSON, or small */
 };
 
+/* ── answer_walk.c ── */
+
 /* Whether the answer, which has grown to this size, is still to be copied. A no is final, also if
  * the crowd that caused it goes: measuring has then dropped what copying needs. */
 bool answer_stays_small(struct answer *self, size_t bytes);
-
-/* ── answer_walk.c ── */
-
 /* Sums up the walk's items. *ret_done false: the budget is used up; call again. */
 MUST err answer_walk_measure(struct answer *self, struct answer_walk *walk,
                              const struct mvcc_view *view, unsigned *budget, bool *ret_done);

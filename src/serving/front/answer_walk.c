@@ -84,6 +84,19 @@ static err item_check(struct answer *self, const struct mvcc_view *view, unsigne
     return OK;
 }
 
+bool answer_is_small(const struct request *request, size_t bytes)
+{
+    return bytes <= ANSWER_SMALL_BYTES &&
+           (request->exchange ||
+            bytes <= rpc_pool_call_unsent_bytes_max(request->front->conns.pool));
+}
+
+bool answer_stays_small(struct answer *self, size_t bytes)
+{
+    self->is_large = self->is_large || !answer_is_small(self->request, bytes);
+    return !self->is_large;
+}
+
 static bool may_stay_small(struct answer *self, const struct answer_walk *walk)
 {
     return answer_stays_small(self, self->walk_bytes + walk->bytes + self->item.len);
