@@ -162,8 +162,10 @@ err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head
     struct revlog_row row;
     uint64_t above = view_start_above(head, s);
     /* The head usually tells all but the value, which spares a list of keys the old record. On a
-     * slow disk, writers would add such reads faster than the list makes them. */
-    int64_t version = above == head->seq && self->lease_moved_seq <= s ? head->version : 0;
+     * slow disk, writers would add such reads faster than the list makes them. A head can be newer
+     * than the view, which then knows nothing of its lease. */
+    bool has_same_lease = head->seq <= self->seq && self->lease_moved_seq <= s;
+    int64_t version = above == head->seq && has_same_lease ? head->version : 0;
     TRY(view_oldest_above(self, above, s, &version, &row, fault));
     err e = row.prev ? revlog_row(self->log, row.prev, &row, fault) : ERR_NOT_FOUND;
     /* A change that cleaning dropped was dead at the floor, and the floor is at or below s. */

@@ -39,7 +39,7 @@ struct mvcc_view {
     uint64_t compact_seq;     /* the last change at or below compact_revision; 0 before the first */
     uint64_t swept_seq;       /* all marks up to it are made: a checkpoint's floor */
     uint64_t cancelled_seq;   /* slow readers below it must let go (view_pin.h); else 0 */
-    uint64_t lease_moved_seq; /* no later put has changed the lease of a live key */
+    uint64_t lease_moved_seq; /* no later put up to seq has changed a live key's lease */
     bool is_open;             /* the store has been opened */
     int64_t revision;         /* current; 1 at first */
     int64_t compact_revision; /* -1 before the first compaction */

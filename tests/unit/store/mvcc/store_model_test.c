@@ -217,6 +217,21 @@ static void reopen(struct history *self)
     mvcc_hash_base_done(&self->base); /* a process ends with what it holds */
 }
 
+static void do_txn_if_room(struct history *self)
+{
+    if (self->model->count + 1000 < MODEL_CHANGES) /* a cold hash has thousands of slices */
+        do_txn(self);
+}
+
+/* The view for a reader's slice. The writer may then get ahead of it, and shares its heads. */
+static const struct mvcc_view *slice_view(struct history *self, bool go_on)
+{
+    const struct mvcc_view *view = mvcc_store_view(self->rig.store);
+    if (go_on && below(self, 8) == 0)
+        do_txn_if_room(self);
+    return view;
+}
+
 static void do_something(struct history *self)
 {
     struct rig *rig = &self->rig;
@@ -253,8 +268,7 @@ static void do_something(struct history *self)
             do_checkpoint(self);
         break;
     default:
-        if (self->model->count + 1000 < MODEL_CHANGES) /* a cold hash has thousands of slices */
-            do_txn(self);
+        do_txn_if_room(self);
         break;
     }
     rig_publish(rig);
@@ -405,7 +419,7 @@ static void ask_range(struct history *self, const struct mvcc_range_options *opt
     for (enum mvcc_range_step step = MVCC_RANGE_MORE; step != MVCC_RANGE_END;) {
         unsigned budget = (unsigned)below(self, 12) + 1;
         epoch_enter(&rig->epoch, rig->slot);
-        const struct mvcc_view *view = mvcc_store_view(rig->store);
+        const struct mvcc_view *view = slice_view(self, go_on);
         do {
             step = MVCC_RANGE_MORE;
             IN_SLICE(rig, &budget, mvcc_range_run(&range, view, &budget, &step));
@@ -416,6 +430,7 @@ static void ask_range(struct history *self, const struct mvcc_range_options *opt
         } while (budget > 0);
         mvcc_range_pause(&range);
         epoch_leave(rig->slot);
+        rig_publish(rig);
         if (go_on && below(self, 2))
             do_something(self);
         epoch_reclaim(&rig->epoch, 100);
@@ -507,9 +522,10 @@ static void ask_hash_on(struct history *self)
     for (bool done = false; !done;) {
         unsigned budget = (unsigned)below(self, 60) + 1;
         epoch_enter(&rig->epoch, rig->slot);
-        IN_SLICE(rig, &budget,
-                 mvcc_hash_run(&job.hash, mvcc_store_view(rig->store), &budget, &done));
+        const struct mvcc_view *view = slice_view(self, true);
+        IN_SLICE(rig, &budget, mvcc_hash_run(&job.hash, view, &budget, &done));
         epoch_leave(rig->slot);
+        rig_publish(rig);
         if (!done && below(self, 4) == 0)
             do_something(self);
     }
