@@ -6,7 +6,7 @@
 #include "v2/move.h"
 #include "v2/txn.h"
 
-/* Keys that are looked at to see whether a directory is empty, dead ones included. */
+/* Keys that are looked at to see whether a directory is empty. */
 #define EMPTY_BUDGET 4096
 
 /* ── What is asked ──────────────────────────────────────────────────────────────────────────── */
@@ -68,27 +68,33 @@ static struct bytes with_byte(struct arena *arena, struct bytes key, uint8_t byt
     return bytes_of(copy, key.len + 1);
 }
 
-/* What lies below the key: *ret_any a key at all, *ret_node one that is seen, a direct child. */
+/* What lies below the key: *ret_any a key at all, *ret_node one that is seen, a direct child. It
+ * passes over what expired directories have left. If the budget ends first, both are true. */
 static err look_below(const struct planner *self, struct bytes key, bool *ret_any, bool *ret_node)
 {
-    struct bytes from = with_byte(self->arena, key, '\0'), end = v2_key_end(self->arena, key);
-    struct mvcc_range_options options = {.span = mvcc_span_of(from, end), .skip_count = true};
-    struct mvcc_range range;
-    mvcc_range_init(&range, &options, self->view->seq);
-    unsigned budget = EMPTY_BUDGET;
-    enum mvcc_range_step step = MVCC_RANGE_ITEM;
-    err e = OK;
-    *ret_any = *ret_node = false;
-    while (err_ok(e) && step == MVCC_RANGE_ITEM && !*ret_node) {
-        e = mvcc_range_run(&range, self->view, &budget, &step);
-        if (err_ok(e) && step == MVCC_RANGE_ITEM) {
-            struct bytes name = bytes_skip(mvcc_range_key(&range), from.len);
-            *ret_any = true;
-            *ret_node = name.len > 0 && !memchr(name.data, '\0', name.len);
-        }
+    struct bytes prefix = with_byte(self->arena, key, '\0'), end = v2_key_end(self->arena, key);
+    AUTO(buf_done) struct buf from = {0};
+    TRY(buf_append(&from, prefix));
+    *ret_any = false;
+    for (unsigned budget = EMPTY_BUDGET;;) {
+        const struct mvcc_range_options options = {.span = mvcc_span_of(buf_bytes(&from), end),
+                                                   .skip_count = true};
+        AUTO(mvcc_range_done) struct mvcc_range range;
+        mvcc_range_init(&range, &options, self->view->seq);
+        enum mvcc_range_step step;
+        TRY(mvcc_range_run(&range, self->view, &budget, &step));
+        *ret_node = step != MVCC_RANGE_END;
+        *ret_any |= *ret_node;
+        if (step != MVCC_RANGE_ITEM)
+            return OK;
+        struct bytes name = bytes_skip(mvcc_range_key(&range), prefix.len);
+        size_t child_len = strnlen((const char *)name.data, name.len);
+        if (child_len > 0 && child_len == name.len)
+            return OK;
+        from.len = prefix.len;
+        TRY(buf_append(&from, bytes_of(name.data, child_len)));
+        TRY(buf_append(&from, BYTES_LIT("\1")));
     }
-    mvcc_range_done(&range);
-    return e;
 }
 
 /* ── Judging ────────────────────────────────────────────────────────────────────────────────── */

@@ -16,6 +16,7 @@ import time
 import urllib.parse
 import urllib.request
 
+from harness.client import Client, rpc
 from harness.cluster import Cluster
 from harness.waiting import PATIENCE_S, wait_for
 
@@ -141,6 +142,28 @@ def check_times(cluster, member):
              "nothing is left in the store")
 
 
+def check_emptiness():
+    """Upkeep takes its time to find what an expired directory has left. That neither hides a node nor counts as one."""
+    def fill(directory, count):
+        for first in range(0, count, 125):
+            client.txn(*[rpc.RequestOp(request_put=rpc.PutRequest(key=b"\0v2/%s\0%d" % (directory, first + n)))
+                         for n in range(125)])
+
+    with Cluster(ETCD, flags=["--enable-v2"]) as cluster, Client(member := cluster.members[0]) as client:
+        put(member, "/crowd", dir="true")
+        fill(b"crowd", 60000)
+        put(member, "/d/z", value="kept")
+        put(member, "/d/a", dir="true")
+        fill(b"d", 10000)
+        assert client.delete(b"\0v2/d\x000", end=b"\0v2/d\0:").deleted == 10000
+        fill(b"d\0a", 5000)
+        put(member, "/d/a", dir="true", prevExist="true", ttl=1)
+        wait_for(lambda: call(member, "GET", "/d/a")[0] == 404, "the directory's time is up")
+        assert call(member, "DELETE", "/d?dir=true")[1].get("errorCode") == 108
+        assert call(member, "DELETE", "/d/z")[1]["prevNode"]["value"] == "kept"
+        assert call(member, "DELETE", "/d?dir=true")[0] == 200
+
+
 def check_sizes(member):
     large = "x" * 1700000
     for letter in "ab":
@@ -168,6 +191,7 @@ def check_media_type(member):
 def main():
     check_history()
     check_full()
+    check_emptiness()
     with Cluster(ETCD, flags=["--enable-v2"]) as cluster:
         member = cluster.members[0]
         check_media_type(member)
