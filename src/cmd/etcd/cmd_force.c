@@ -83,6 +83,29 @@ static err copy_member(struct host *host, const char *log_dir, const char *to)
     return sync_all(to);
 }
 
+/* An undo may have moved the member or its log out of the copy. */
+static bool is_whole_copy(struct host *host, const char *folder)
+{
+    const char *log = host->config.wal_dir[0] ? "wal" : "member/wal";
+    return err_ok(io_dir_find(offline_fs(), arena_printf(&host->arena, "%s/member", folder))) &&
+           err_ok(io_dir_find(offline_fs(), arena_printf(&host->arena, "%s/%s", folder, log)));
+}
+
+static const char *unfinished_beside(struct host *host, const char *folder)
+{
+    return arena_printf(&host->arena, "%.*s/unfinished", (int)(strrchr(folder, '/') - folder),
+                        folder);
+}
+
+/* A part of a copy must never be left under the copy's name. */
+static err remove_copy(struct host *host, const char *folder)
+{
+    const char *unfinished = unfinished_beside(host, folder);
+    TRY(offline_remove_tree(IO_CWD, unfinished, COPY_DEPTH + 1));
+    TRY(io_rename(offline_fs(), IO_CWD, folder, IO_CWD, unfinished));
+    return offline_remove_tree(IO_CWD, unfinished, COPY_DEPTH + 1);
+}
+
 /* The name follows from the log, so a run that is repeated makes no second copy. The log's lock
  * keeps the member from starting meanwhile. */
 static err keep_copy(struct host *host, const struct force_check *check, const char **ret_folder)
@@ -92,11 +115,11 @@ static err keep_copy(struct host *host, const struct force_check *check, const c
     const uint64_t facts[] = {boot->log_id, boot->member_id, boot->log_recovery.last_term};
     const char *parent = arena_printf(arena, "%s/" FORCE_COPIES_FOLDER,
                                       io_path_absolute(host->config.data_dir, arena));
-    const char *unfinished = arena_printf(arena, "%s/unfinished", parent);
     const char *folder = *ret_folder =
         arena_printf(arena, "%s/entry-%" PRIu64 "-%08" PRIx32, parent,
                      boot->log_recovery.last_index, crc32c(0, bytes_of(facts, sizeof(facts))));
-    if (err_ok(io_dir_find(offline_fs(), folder)))
+    const char *unfinished = unfinished_beside(host, folder);
+    if (is_whole_copy(host, folder))
         return offline_sync_dir(parent);
     struct wal_log *log = NULL;
     struct bytes unused;
@@ -104,7 +127,7 @@ static err keep_copy(struct host *host, const struct force_check *check, const c
                      &unused));
     err e = copy_member(host, boot->log_dir, unfinished);
     wal_log_free(log);
-    if (err_ok(e))
+    if (err_ok(e)) /* replaces only an empty folder */
         e = io_rename(offline_fs(), IO_CWD, unfinished, IO_CWD, folder);
     if (e.code)
         (void)offline_remove_tree(IO_CWD, unfinished, COPY_DEPTH + 1).code;
@@ -159,7 +182,7 @@ static int force(struct host *host, const struct force_check *check)
     (void)force_jump_recall(&check->boot, offline_fs(), &jump);
     /* The copy must not keep the disk full, and the member still has the same data. */
     if (err_is(e, ERR_DISK_FULL) && folder && host->config.force_bump && jump.to == before.to &&
-        err_ok(offline_remove_tree(IO_CWD, folder, COPY_DEPTH + 1)))
+        err_ok(remove_copy(host, folder)))
         (void)puts("The copy is deleted again.");
     if (e.code)
         return fail(EXIT_REFUSED, reason);

@@ -135,6 +135,21 @@ def an_interrupted_command_is_run_again():
             survivor.stop()
 
 
+def forcing_after_an_undo_copies_again():
+    for log_apart in False, True:
+        with Stopped(ETCD, 3, log_apart=log_apart) as cluster, cluster.logs_on_failure():
+            survivor, lost, revision = stopped_survivor(cluster)
+            places = {"member": survivor.dir + "/member"} | ({"wal": survivor.wal_dir} if log_apart else {})
+            for _ in range(2):
+                force(survivor, lost)
+                copy, = Path(survivor.dir, "member.before-force").iterdir()
+                for name, place in places.items():
+                    shutil.rmtree(place)
+                    os.rename(copy / name, place)
+            wait_leader(cluster.start().members)
+            assert wait_same(cluster.members) == revision
+
+
 def a_full_disk_changes_nothing():
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
         survivor, lost, revision = stopped_survivor(cluster)
@@ -200,5 +215,5 @@ def the_archive_is_compared_without_a_leader():
 
 if __name__ == "__main__":
     leave(run_cases([a_takeover_happens_once, a_majority_that_runs_is_not_lost, an_interrupted_command_is_run_again,
-                     a_full_disk_changes_nothing, newest_names_a_member_or_refuses,
+                     forcing_after_an_undo_copies_again, a_full_disk_changes_nothing, newest_names_a_member_or_refuses,
                      the_archive_is_compared_without_a_leader], only=ONLY, at_once=2))
