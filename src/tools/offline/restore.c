@@ -188,20 +188,18 @@ static int64_t replaced_revision(const struct restoring *self)
     AUTO(snapshot_file_close) struct snapshot_file db = {0};
     struct arena *arena = self->arena;
     struct salvage_options options = {.replays_log = true};
-    struct salvage_result ours = {0};
     int64_t etcds = 0;
     const char *unused;
     options.data_dir = set_aside_last_used(&self->aside, &options.wal_dir);
     if (!options.data_dir)
         return 0;
-    if (salvage_run(&options, arena, &ours, &unused).code) {
-        options.replays_log = false;
-        (void)salvage_run(&options, arena, &ours, &unused).code;
-    }
+    int64_t ours = salvage_revision(&options, arena);
+    options.replays_log = false;
+    ours = ours ?: salvage_revision(&options, arena);
     const char *path = arena_printf(arena, "%s/snap/db", options.data_dir);
     if (err_ok(snapshot_file_glance(&db, path, arena, &unused)))
         (void)snapshot_file_revision(&db, &etcds).code;
-    return MAX(ours.revision, etcds);
+    return MAX(ours, etcds);
 }
 
 /* Clients may have seen every revision of the data that is replaced. */

@@ -15,7 +15,12 @@
 #include "storage/origin_mark.h"
 #include "wal/log.h"
 
+#include <errno.h>
+#include <signal.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 struct salvage {
@@ -257,4 +262,24 @@ err salvage_run(const struct salvage_options *options, struct arena *arena,
     if (err_ok(e))
         *ret_result = self.result;
     return e;
+}
+
+int64_t salvage_revision(const struct salvage_options *options, struct arena *arena)
+{
+    struct salvage_result *result =
+        mmap(NULL, sizeof(*result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(result != MAP_FAILED);
+    const char *unused;
+    pid_t child = fork();
+    if (child == 0) {
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* it holds the log's lock */
+        _exit(salvage_run(options, arena, result, &unused).code != 0);
+    }
+    if (child > 0)
+        (void)TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
+    else
+        (void)salvage_run(options, arena, result, &unused).code;
+    int64_t revision = result->revision;
+    (void)munmap(result, sizeof(*result));
+    return revision;
 }

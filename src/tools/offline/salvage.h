@@ -36,3 +36,6 @@ struct salvage_result {
  */
 MUST err salvage_run(const struct salvage_options *options, struct arena *arena,
                      struct salvage_result *ret_result, const char **ret_reason);
+/* The revision that salvage_run finds, or 0. It looks in a child process, because the data may be
+ * what has crashed its member or exhausted its memory. */
+int64_t salvage_revision(const struct salvage_options *options, struct arena *arena);

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from common import Hosts, copy, files_in
 from harness import disks, foreign, rot
-from harness.faults import FAILS, Orders
+from harness.faults import FAILS, KILLS_BEFORE, Orders
 from harness.programs import run
 from harness.verdict import leave, run_cases, skip_part
 
@@ -114,6 +114,18 @@ def folder_is_put_back_without_its_log():
         hosts.start().verify()
 
 
+def data_that_kills_its_reader_is_set_aside():
+    with Hosts(ETCD, 1) as hosts:
+        member, = hosts.members
+        snapshot = save_and_write(hosts)
+        member.stop()
+        orders = Orders(hosts.dir + "/orders", DISK_FAULT, "/member/store/")
+        orders.strike("mmap64", KILLS_BEFORE, count=FOR_GOOD)
+        assert "snapshot salvage" in restore(hosts, snapshot, environment=orders.environment).stderr
+        assert orders.get("blow_struck")
+        member.start().wait_healthy()
+
+
 def running_member_is_not_moved():
     """The operator forgets both to stop it and to name its --wal-dir."""
     for binary in ETCD, os.path.join(foreign.program(foreign.PREVIOUS), "etcd"), foreign.etcd("3.7"):
@@ -150,5 +162,5 @@ def mounted_disk_is_not_moved():
 if os.geteuid() == 0:
     disks.hide_mounts()
 run_cases([each_call_fails, each_call_fails_with_the_log_inside, folder_is_put_back_without_its_log,
-           running_member_is_not_moved, mounted_disk_is_not_moved], at_once=2)
+           data_that_kills_its_reader_is_set_aside, running_member_is_not_moved, mounted_disk_is_not_moved], at_once=2)
 leave()
