@@ -4,6 +4,7 @@
  *  - Each segment is rewritten once at most, so it ends although compactions go on.
  *  - Cleanings that are due anyway come first, and then the segments with the most waste. So a
  *    tight disk gets space back before the rewrites that free little, and writers do not fill it.
+ *    It therefore waits for as long as the disk cannot keep up with those cleanings.
  *  - Each result replaces its input before the next begins, so it needs space for one segment. */
 #include "storage/storage_internal.h"
 
@@ -63,6 +64,11 @@ err store_defragment_reach(struct storage_store *self, unsigned count)
             is_left(self, self->segments[i]) && cleaning_has_dead_value(self->segments[i]);
     if (!has_dead_value)
         return ERR_NOT_FOUND;
+    if (self->disk_full) { /* the cleanings may have made room since the last try */
+        self->retry_ns = 0;
+        while (store_spare_make(self))
+            continue;
+    }
     if (store_wants_write(self) || self->frame.seq < self->written_seq)
         return self->disk_full ? ERR_DISK_FULL : ERR_AGAIN;
     if (!self->is_open || self->writer.rows > 0)

@@ -636,6 +636,45 @@ static void defragment_seals_and_cleans(void **state)
     free(fixture);
 }
 
+static bool has_no_room_for_spares;
+
+static err open_unless_spare(void *ctx, int dir, const char *name, unsigned flags, unsigned mode,
+                             int *ret_file)
+{
+    if (has_no_room_for_spares && (flags & IO_CREATE) && strstr(name, "spare-"))
+        return ERR_DISK_FULL;
+    return io_fs_real.open(ctx, dir, name, flags, mode, ret_file);
+}
+
+static uint64_t stopped_clock(void *ctx)
+{
+    return 1;
+}
+
+static void defragment_uses_room_that_has_just_come_back(void **state)
+{
+    struct io_fs fs = io_fs_real;
+    fs.open = open_unless_spare;
+    struct fixture *fixture = fixture_new(1 << 20);
+    fixture->config.fs = &fs;
+    fixture->config.now_ns = stopped_clock;
+    restart(fixture);
+    fixture_run(fixture, true);
+    has_no_room_for_spares = true;
+    fixture_changes(fixture, 2000);
+    sync_now(fixture);
+    fixture_sweep(fixture, 400);
+    fixture_run(fixture, true);
+    assert_true(fixture->status.disk_full);
+    has_no_room_for_spares = false;
+    storage_store_defragment(fixture->store);
+    fixture_run(fixture, true);
+    assert_int_equal(fixture->cleaned, 1);
+    assert_true(fixture_assert_log(fixture, 2000) > 100);
+    fixture_done(fixture);
+    free(fixture);
+}
+
 /* Without a quota if it is 0. */
 static uint64_t size_after_cleaning(uint64_t floor, uint64_t quota_bytes)
 {
@@ -874,6 +913,7 @@ int main(void)
         cmocka_unit_test(marks_above_the_reported_floor_are_not_copied),
         cmocka_unit_test(giant_segments_are_planned_by_what_stays),
         cmocka_unit_test(defragment_seals_and_cleans),
+        cmocka_unit_test(defragment_uses_room_that_has_just_come_back),
         cmocka_unit_test(cleaning_works_harder_only_near_the_quota),
         cmocka_unit_test(defragment_ends_and_leaves_no_value_that_was_dead),
         cmocka_unit_test(damaged_rows_are_made_anew),
