@@ -6,7 +6,7 @@
 
 DIVERTED="/usr/bin/etcd /usr/bin/etcdctl /usr/bin/etcdutl /usr/share/man/man1/etcdctl.1.gz
     /lib/systemd/system/etcd.service"
-# In /etc/etcd. The first installation copies them from /usr/share/coracle, and no upgrade touches them.
+# In /etc/etcd. The first installation copies them from /usr/share/coracle, and no upgrade changes them.
 # A purge deletes only those copies, because etcd may need a file that was there before.
 SETTINGS_FILES="etcd.conf backup.conf backup.secrets"
 DEBIAN_SETTINGS=/etc/default/etcd

@@ -94,10 +94,11 @@ def edited_settings_raise_no_question(network, work):
         host.sh(DPKG + earlier)
         host.sh("echo ETCD_LOG_LEVEL=warn >>%s; echo BACKUP_KEEP=3 >>/etc/etcd/backup.conf" % CONF)
         start(host)
-        before = host.sh("cksum /etc/etcd/*")
+        before = host.sh("cksum /etc/etcd/*.conf")
         replaces_the_member(host, upgrade)
+        assert host.sh("stat -c %a /etc/etcd/backup.secrets") == "600\n"
         host.sh("dpkg -r coracle && " + upgrade)
-        assert host.sh("cksum /etc/etcd/*") == before
+        assert host.sh("cksum /etc/etcd/*.conf") == before
         host.sh("dpkg --purge coracle && test ! -e " + CONF)
 
 
