@@ -52,6 +52,7 @@ def read_replica(site):
 def remove(site):
     site.hosts["etcd5"].write("/etc/systemd/system/etcd-archive.service", "[Service]\nExecStart=/bin/sleep infinity\n")
     site.hosts["etcd5"].sh("systemctl daemon-reload && systemctl start etcd-archive")  # the operator's own job
+    site.hosts["etcd5"].sh("grep %s /etc/etcd/backup.conf >>/etc/etcd/backup.secrets" % SECRET)
     key = site.hosts["etcd5"].read("/etc/etcd/tls/backup.pem")
     with site.writer():
         with site.down("etcd2"):

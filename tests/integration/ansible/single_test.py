@@ -32,6 +32,9 @@ def deploy(site):
     site.hosts[NAME].sh("grep %s /etc/etcd/backup.conf && ! systemctl is-enabled etcd-archive" % SECRET)
     site.hosts[NAME].sh("grep ETCD_JOIN /etc/etcd/etcd.conf")
     site.refuses("remove -e coracle_member=" + NAME, "is the only voter")
+    site.hosts[NAME].write("/etc/etcd/backup.secrets", "AWS_SECRET_ACCESS_KEY=revoked\n")
+    site.play("deploy", "overrides AWS_SECRET_ACCESS_KEY")
+    site.hosts[NAME].write("/etc/etcd/backup.secrets", "")
 
 
 def raise_a_full_quota(site):

@@ -24,8 +24,8 @@ from typing import List
 
 from ..module_utils import files
 from ..module_utils.etcdctl import our_programs
-from ..module_utils.host import (BACKUP_SETTINGS, SETTINGS, TEXTFILES, TLS, Failure, Host, Result, differing_names,
-                                 drill_metrics, written_setting)
+from ..module_utils.host import (BACKUP_SECRETS, BACKUP_SETTINGS, SETTINGS, TEXTFILES, TLS, Failure, Host, Result,
+                                 assignments, differing_names, drill_metrics, written_setting)
 
 ARCHIVER_START_S = 30
 NEW_TIMELINE_S = 60  # for so long, etcd-backup allows that the earlier cluster may still write its timeline
@@ -107,14 +107,22 @@ def write_settings(host: Host) -> bool:
     return is_new
 
 
+def refuse_overridden(settings: str) -> None:
+    """Otherwise the proof of a new key would pass with the old one."""
+    secrets = assignments(files.read(BACKUP_SECRETS))
+    names = [name for name, value in assignments(settings).items() if secrets.get(name, value) != value]
+    if names:
+        raise Failure(f"{BACKUP_SECRETS} overrides {', '.join(names)} of coracle_backup. Remove one of the two.")
+
+
 def current_snapshot(host: Host, program: Path) -> str:
     """The newest snapshot, if it is intact, and if nothing that a backup depends on has changed since."""
     status, output, _ = host.attempt(program, "--check")
     found = re.match(r"ok: (.*), revision", output)
     if status or not found or host.succeeds("systemctl", "is-failed", "etcd-backup.service"):
         return ""
-    changed_at = max(path.stat().st_ctime for path in (program, BACKUP_SETTINGS, SETTINGS, *TLS.glob("*"))
-                     if path.exists())
+    inputs = (program, BACKUP_SETTINGS, BACKUP_SECRETS, SETTINGS, *TLS.glob("*"))
+    changed_at = max(path.stat().st_ctime for path in inputs if path.exists())
     return found.group(1) if Path(found.group(1)).stat().st_mtime > changed_at else ""
 
 
@@ -168,6 +176,8 @@ def turn_on(host: Host) -> bool:
 def main(host: Host) -> Result:
     program, proof = (our_programs(host) or Path()) / "etcd-backup", host.params["proof"]
     is_new = bool(host.params["settings"]) and turn_on(host)
+    if proof and host.params["settings"]:
+        refuse_overridden(host.params["settings"])
     report: List[str] = []
     if not proof or (proof == "changes" and not is_new):
         return {"report": report, "has_saved": False}

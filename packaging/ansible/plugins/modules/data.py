@@ -35,7 +35,8 @@ from pathlib import Path
 
 from ..module_utils import files
 from ..module_utils.etcdctl import our_programs
-from ..module_utils.host import BACKUP_SETTINGS, PROFILE, REPLACED_BY, TLS, Failure, Host, drill_metrics, has_data
+from ..module_utils.host import (BACKUP_SECRETS, BACKUP_SETTINGS, PROFILE, REPLACED_BY, TLS, Failure, Host,
+                                 drill_metrics, has_data)
 
 BACKUP_UNITS = ("etcd-archive.service", "etcd-backup.timer", "etcd-backup-metrics.socket", "etcd-drill.timer")
 JOIN_DROP_IN = Path("/etc/systemd/system/etcd.service.d/ansible-join.conf")
@@ -114,7 +115,7 @@ def empty(host: Host, data_dir: Path) -> None:
 def retire(host: Host, data_dir: Path) -> None:
     disable(host, *filter(host.is_our_backup_unit, BACKUP_UNITS))
     empty(host, data_dir)
-    host.run("rm", "-f", BACKUP_SETTINGS, PROFILE, *filter(None, [host.params["key_file"]]),
+    host.run("rm", "-f", BACKUP_SETTINGS, BACKUP_SECRETS, PROFILE, *filter(None, [host.params["key_file"]]),
              *(TLS / f"{name}.pem" for name in ("server", "peer", "backup")))
 
 
