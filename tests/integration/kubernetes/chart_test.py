@@ -118,9 +118,20 @@ def only_a_rolling_upgrade_may_not_skip_a_release(chart):
         assert bool(re.search(r"(?m)^ *check_upgrade_path$", template(chart, values).stdout)) == checks, values
 
 
+def a_line_break_is_refused_only_for_a_new_root(chart):
+    script = """. "$0/common.sh"
+        etcdctl() { case $* in "user get root") $HAS_ROOT ;; "auth enable") echo enabled ;; esac; }
+        enable_auth"""
+    for has_root, status, said in ("true", 0, "enabled"), ("false", 1, "line break"):
+        done = run("sh", "-c", script, foreign.ROOT / "packaging/helm/coracle/files", status=status,
+                   environment={"HAS_ROOT": has_root, "ROOT_PASSWORD": "secret\r"})
+        assert said in done.stdout + done.stderr, done
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as work:
         run_cases([refuses_mistakes, a_name_stays_text, a_digest_pins_every_image, asks_a_users_issuer_for_no_new_name,
                    an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password, an_undo_may_name_a_pod,
-                   long_names_give_valid_labels, old_values_still_render, only_a_rolling_upgrade_may_not_skip_a_release],
+                   long_names_give_valid_labels, old_values_still_render, only_a_rolling_upgrade_may_not_skip_a_release,
+                   a_line_break_is_refused_only_for_a_new_root],
                   run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())

@@ -69,7 +69,9 @@ scramble_password() {
 enable_auth() {
     etcdctl auth status | grep -q 'Status: true' && return
     add role root
-    if [ -n "${ROOT_PASSWORD+set}" ]; then
+    if etcdctl user get root >/dev/null 2>&1; then
+        : # a bad password must not leave the cluster open then
+    elif [ -n "${ROOT_PASSWORD+set}" ]; then
         password=$(printf %s "$ROOT_PASSWORD")
         case ${password:?the password of root is empty} in
         *"$(printf '\r')"* | *"
