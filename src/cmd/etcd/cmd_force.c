@@ -86,9 +86,11 @@ static err copy_member(struct host *host, const char *log_dir, const char *to)
 /* An undo may have moved the member or its log out of the copy. */
 static bool is_whole_copy(struct host *host, const char *folder)
 {
-    const char *log = host->config.wal_dir[0] ? "wal" : "member/wal";
+    const char *log =
+        arena_printf(&host->arena, "%s/%s", folder, host->config.wal_dir[0] ? "wal" : "member/wal");
+    bool has_log = false;
     return err_ok(io_dir_find(offline_fs(), arena_printf(&host->arena, "%s/member", folder))) &&
-           err_ok(io_dir_find(offline_fs(), arena_printf(&host->arena, "%s/%s", folder, log)));
+           err_ok(wal_log_exists(offline_fs(), log, &has_log)) && has_log;
 }
 
 static const char *unfinished_beside(struct host *host, const char *folder)
@@ -127,7 +129,9 @@ static err keep_copy(struct host *host, const struct force_check *check, const c
                      &unused));
     err e = copy_member(host, boot->log_dir, unfinished);
     wal_log_free(log);
-    if (err_ok(e)) /* replaces only an empty folder */
+    (void)io_rmdir(offline_fs(), IO_CWD, arena_printf(arena, "%s/member", folder)).code;
+    (void)io_rmdir(offline_fs(), IO_CWD, arena_printf(arena, "%s/wal", folder)).code;
+    if (err_ok(e)) /* replaces only what an undo has emptied */
         e = io_rename(offline_fs(), IO_CWD, unfinished, IO_CWD, folder);
     if (e.code)
         (void)offline_remove_tree(IO_CWD, unfinished, COPY_DEPTH + 1).code;

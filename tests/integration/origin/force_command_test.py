@@ -140,12 +140,14 @@ def forcing_after_an_undo_copies_again():
         with Stopped(ETCD, 3, log_apart=log_apart) as cluster, cluster.logs_on_failure():
             survivor, lost, revision = stopped_survivor(cluster)
             places = {"member": survivor.dir + "/member"} | ({"wal": survivor.wal_dir} if log_apart else {})
-            for _ in range(2):
+            for leaves_folders in False, True, False:
                 force(survivor, lost)
                 copy, = Path(survivor.dir, "member.before-force").iterdir()
                 for name, place in places.items():
                     shutil.rmtree(place)
                     os.rename(copy / name, place)
+                    if leaves_folders:
+                        (copy / name).mkdir()
             wait_leader(cluster.start().members)
             assert wait_same(cluster.members) == revision
 
