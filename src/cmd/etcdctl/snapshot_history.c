@@ -14,7 +14,7 @@ static void collect(void *ctx, const struct snapshot_change *change)
     self->changes[self->count++] = *change;
 }
 
-/* By key, then by age. A transaction can delete a key and put it again, but not the reverse. */
+/* By key, then by age. */
 static int compare_changes(const void *left, const void *right)
 {
     const struct snapshot_change *a = left, *b = right;
@@ -23,7 +23,7 @@ static int compare_changes(const void *left, const void *right)
         return by_key;
     if (a->revision != b->revision)
         return a->revision < b->revision ? -1 : 1;
-    return b->is_deletion - a->is_deletion;
+    return (a->sub > b->sub) - (a->sub < b->sub);
 }
 
 int snapshot_history_load(struct snapshot_history *self, struct ctl *ctl, const char *path,

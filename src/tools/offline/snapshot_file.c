@@ -155,6 +155,7 @@ struct changes {
     struct bytes key, value; /* as stored */
     struct wire_kv kv;
     int64_t main;
+    uint32_t sub;
     bool tombstone;
     uint64_t user_key; /* hash of the key that changed */
 };
@@ -178,6 +179,7 @@ static err changes_next(struct changes *self, bool *ret_found, const char **ret_
     if (!revision_key_read(self->key, &at))
         return ERR_CORRUPT;
     self->main = at.main;
+    self->sub = (uint32_t)at.sub;
     self->tombstone = at.tombstone;
     TRY(mvcc_kv_decode(self->value, &self->kv));
     self->user_key = bolt_fnv(self->kv.key);
@@ -195,7 +197,7 @@ err snapshot_file_changes(const struct snapshot_file *self,
         TRY(changes_next(&at, &found, ret_reason));
         if (!found)
             return OK;
-        visit(ctx, &(struct snapshot_change){at.main, at.tombstone, at.kv.key, at.kv.value,
+        visit(ctx, &(struct snapshot_change){at.main, at.sub, at.tombstone, at.kv.key, at.kv.value,
                                              at.kv.lease, at.kv.create});
     }
 }

@@ -50,6 +50,7 @@ MUST err snapshot_file_members(const struct snapshot_file *self, struct membersh
 /* A put or a deletion. Its bytes live as long as the file is open. */
 struct snapshot_change {
     int64_t revision;
+    uint32_t sub; /* its place in the revision */
     bool is_deletion;
     struct bytes key, value;
     int64_t lease, create_revision;

@@ -158,6 +158,15 @@ def applies_the_snapshot_that_was_seen(store):
     assert store.read(b"/g/") == {b"/g/key": (b"seen", 0)}
 
 
+def keeps_the_order_within_a_transaction(store):
+    store.txn(rpc.RequestOp(request_put=rpc.PutRequest(key=b"~/key", value=b"gone")),
+              rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"~/key", range_end=b"\0")))
+    snapshot = store.save("deleted.db")
+    store.put(b"~/key", b"bad")
+    paste(store.plan("~/", "--prefix", "--from", snapshot)["apply"])
+    assert store.read(b"~/") == {}
+
+
 def scribble(store, rng, keys, count, tag, touched):
     for number in range(count):
         key = rng.choice(keys)
@@ -349,6 +358,6 @@ if sys.argv[3:] == ["memory"]:
 with Cluster(ETCD) as shared_cluster, Store(shared_cluster.members[0]) as shared_store:
     run_cases([shows_applies_and_undoes, prints_a_command_for_any_key, leaves_what_has_changed_since_the_preview,
                applies_the_snapshot_that_was_seen, races_with_writers, finishes_an_interrupted_job,
-               refuses_before_it_writes], shared_store)
+               refuses_before_it_writes, keeps_the_order_within_a_transaction], shared_store)
 run_cases([needs_permission_for_the_whole_range, recovers_the_writes_of_a_lost_site] + [never_touches_the_v2_api] * IS_OURS)
 leave()
