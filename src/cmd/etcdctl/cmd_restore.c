@@ -300,7 +300,7 @@ static void warn_of_token(const struct restore_command_options *options,
         strcmp(token, hosts_token) == 0 || shares_a_member(members, restore.snapshot, arena);
     membership_free(members);
     /* The restore begins above the replaced data, so that data had another origin. */
-    if (is_alone || (!was_used && restore.ret_replaced->revision))
+    if (is_alone || (!was_used && restore.has_default_bump && restore.ret_replaced->revision))
         return;
     (void)fputs(was_used ? "Warning: this restore keeps the cluster's token, so a host"
                          : "If these hosts have used this token before, a host",
@@ -469,7 +469,7 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
     bool sets_aside = restore.sets_aside && restore_finds_member(restore.data_dir, &ctl->arena);
     if (code == CTL_OK)
         code = restoring_run(&restore, false, &ctl->arena);
-    if (replaced.sufficient_bump)
+    if (replaced.sufficient_bump && restore.has_default_bump)
         print_passing_command(options, restore, &ctl->arena);
     if (code)
         return code;
@@ -478,5 +478,11 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
     (void)fflush(stdout);
     print_undo(options, restore, sets_aside, &ctl->arena);
     warn_of_token(options, restore, hosts_token, &ctl->arena);
+    if (replaced.sufficient_bump)
+        (void)fprintf(stderr,
+                      "Warning: the replaced data had reached revision %" PRId64
+                      ", so revisions will be given out twice. To avoid that, restore all hosts "
+                      "again with --bump-revision %" PRIu64 ".\n",
+                      replaced.revision, replaced.sufficient_bump);
     return CTL_OK;
 }

@@ -203,19 +203,20 @@ static int64_t replaced_revision(const struct restoring *self)
 }
 
 /* Clients may have seen every revision of the data that is replaced. */
-static err check_default_bump(struct restoring *self)
+static err check_bump(struct restoring *self)
 {
     const struct restore_options *options = self->options;
     int64_t saved;
-    if (!options->has_default_bump || !self->sets_aside ||
+    if (!options->bump_revision || !self->sets_aside ||
         snapshot_file_revision(&self->file, &saved).code)
         return OK;
     struct restore_replaced replaced = {replaced_revision(self)};
-    if (replaced.revision - DEFAULT_BUMP >= saved)
+    if (replaced.revision > saved &&
+        (uint64_t)(replaced.revision - saved) >= options->bump_revision)
         replaced.sufficient_bump = default_bump_passing(saved, replaced.revision);
     if (options->ret_replaced)
         *options->ret_replaced = replaced;
-    if (!replaced.sufficient_bump)
+    if (!replaced.sufficient_bump || !options->has_default_bump)
         return OK;
     *self->ret_reason = arena_printf(self->arena,
                                      "this host's data has reached revision %" PRId64
@@ -451,7 +452,7 @@ static err make_all(struct restoring *self)
         TRY(copy_member(self, self->options->member));
     else if (!self->file.map)
         TRY(blame_running(self, copy_v2_backup(self)));
-    TRY(check_default_bump(self));
+    TRY(check_bump(self));
     TRY(self->options->for_etcd ? make_snap(self) : make_store(self, self->unfinished, BYTES_NONE));
     snapshot_file_close(&self->file); /* a member's copy lies in the directory that is renamed */
     err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;

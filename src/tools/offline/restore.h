@@ -17,10 +17,10 @@
 
 struct export_options;
 
-/* What a restore with has_default_bump and sets_aside has found. */
+/* What a restore with a bump and sets_aside has found. */
 struct restore_replaced {
     int64_t revision;         /* of set_aside_last_used; 0: not known */
-    uint64_t sufficient_bump; /* not 0: the default would not pass it, so the restore has failed */
+    uint64_t sufficient_bump; /* not 0: the bump does not pass it; the default one then fails */
 };
 
 struct restore_options {

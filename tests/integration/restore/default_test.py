@@ -173,6 +173,19 @@ def etcds_data_counts_too():
         assert write(member.start(), 1) > seen
 
 
+def a_chosen_bump_that_is_too_small_is_named():
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        snapshot, _ = saved_and_gone_on(cluster)
+        member, = cluster.members
+        assert "twice" not in replace(snapshot, member, "--bump-revision=%d" % (7 * BILLION))
+        seen = write(member.start(), 1)
+        member.stop()
+        advice = re.search(r"reached revision %d,.* (--bump-revision \d+)" % seen,
+                           replace(snapshot, member, "--bump-revision=%d" % BILLION))[1]
+        assert "twice" not in replace(snapshot, member, *advice.split())
+        assert write(member.start(), 1) > seen
+
+
 def one_host_repeats_the_restore():
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
         snapshot, _ = saved_and_gone_on(cluster)
@@ -214,7 +227,7 @@ def names_stay_text():
 
 if __name__ == "__main__":
     run_cases([every_command_bumps_unless_told, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
-               etcd_gives_the_same_hash, etcds_data_counts_too, one_host_repeats_the_restore, a_standby_is_named,
-               names_stay_text],
+               etcd_gives_the_same_hash, etcds_data_counts_too, a_chosen_bump_that_is_too_small_is_named,
+               one_host_repeats_the_restore, a_standby_is_named, names_stay_text],
               only=sys.argv[2:], at_once=3)
     leave()
