@@ -132,7 +132,7 @@ def limits_hold_for_the_process_and_fit_its_container(etcd):
 
 
 def watchers_count_for_the_process(etcd):
-    """In 32 MiB, watchers get 8 MiB. Each of these has a key of half a MiB."""
+    """In 32 MiB and beside four threads, watchers get 5.5 MiB. Each of these has a key of half a MiB."""
     def is_taken(stream, number):
         response = stream.create(b"%d" % number + bytes(MIB // 2))
         assert not response.canceled or response.reason == "etcdserver: too many requests", response
@@ -142,7 +142,7 @@ def watchers_count_for_the_process(etcd):
         streams = [Stream(Side(member.client)) for _ in range(4)]
         early = streams[0].create(b"k").watch_id
         taken = sum(is_taken(streams[i % 4], i) for i in range(24))
-        assert 16 <= taken <= 19, "%d watchers" % taken  # a thread reports its last one a little later
+        assert 11 <= taken <= 14, "%d watchers" % taken  # a thread reports its last one a little later
         writer.put(b"k")
         streams[0].wait_events(early, 1)
         for stream in streams[1:]:
