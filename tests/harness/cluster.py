@@ -70,10 +70,11 @@ def free_ports(count):
 def http_get(url, timeout_s=20.0):
     """(status, body text); (0, reason) where nothing answers."""
     try:
-        with urllib.request.urlopen(url, timeout=timeout_s) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as e:
-        return e.code, e.read().decode()
+        try:
+            with urllib.request.urlopen(url, timeout=timeout_s) as answer:
+                return answer.status, answer.read().decode()
+        except urllib.error.HTTPError as e:
+            return e.code, e.read().decode()
     except (OSError, ValueError) as e:
         return 0, str(e)
 
