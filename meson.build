@@ -1,8 +1,9 @@
+# gnu2x is C23, by the name that Debian 12's Meson and gcc know too.
 project('coracle', 'c',
   version: files('VERSION'),
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
+  default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false',
     'b_pie=true'])
 
 cc = meson.get_compiler('c')

@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 if [ "${1:-}" = --alone ]; then
     shift
     for file; do
-        clang-tidy-14 --quiet "$file" -- -std=gnu17 -D_GNU_SOURCE 2>/dev/null
+        clang-tidy-14 --quiet "$file" -- -std=gnu2x -D_GNU_SOURCE 2>/dev/null
     done
     exit
 fi

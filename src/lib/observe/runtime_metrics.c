@@ -58,7 +58,7 @@ static struct {
      {.name = "go_info",
       .kind = METRIC_GAUGE,
       .help = "The language of this server.",
-      .labels = "version=\"none, C (gnu17)\"",
+      .labels = "version=\"none, C23\"",
       .common.value = 1}},
 };
 #define TABLE_COUNT (sizeof(table) / sizeof(table[0]))

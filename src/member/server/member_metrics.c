@@ -123,7 +123,7 @@ static struct metric version = {.name = "etcd_server_version",
 static struct metric runtime = {.name = "etcd_server_go_version",
                                 .help = "The language of this server, which is not Go.",
                                 .kind = METRIC_GAUGE,
-                                .labels = "server_go_version=\"none, C (gnu17)\""};
+                                .labels = "server_go_version=\"none, C23\""};
 static struct metric id = {
     .name = "etcd_server_id", .help = "Id of the member.", .kind = METRIC_GAUGE};
 static struct metric fds = {

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What /metrics prints: etcd's names, kinds, labels and buckets (tests/facts/metrics.tsv), and figures
 that move with what they are named after.
 
@@ -238,7 +238,7 @@ def the_rest(member):
     page = Page(member)
     assert page.value("promhttp_metric_handler_requests_in_flight") == 1  # this one
     assert page.value("process_virtual_memory_max_bytes") > 0
-    assert page.value("etcd_server_go_version", server_go_version="none, C (gnu17)") == 1
+    assert page.value("etcd_server_go_version", server_go_version="none, C23") == 1
     ctl(member, "member", "list")
     client = Client(member)
     alarm = rpc.AlarmRequest(action=1, memberID=0x77, alarm=1)
