@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Draws the README's chart of Coracle beside etcd from the figures in the manual.
 
     bench/chart.py docs/reference/performance.md docs/images/beside-etcd.svg

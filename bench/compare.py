@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env -S sh -c 'exec "${0%/*}/../scripts/python" "$0" "$@"'
 """Runs the same work on our etcd and on another one in turn, on this machine, and prints a table.
 
     bench/compare.py [--quick] [--rounds N] [--seconds S] [--groups one,three,…] [--fronts 0,3]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env -S sh -c 'exec "${0%/*}/../scripts/python" "$0" "$@"'
 """Plays the Lease objects of a Kubernetes with a million nodes, on Coracle and then on etcd.
 
     bench/nodes.py [--nodes N] [--history N] [--minutes M] [--ours BINARY] [--other BINARY] [--in-order]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env -S sh -c 'exec "${0%/*}/../scripts/python" "$0" "$@"'
 """Runs the same calls on Coracle, etcd, ZooKeeper, Consul and a floor of bare sends and syncs, and prints a table.
 
 Each has three members on loopback, without TLS, which sync their logs before they answer. Clients call the leader,

@@ -38,7 +38,7 @@ case ${1:--h} in
 esac
 
 built() {
-    PYTHONPATH=$root/tests /usr/bin/python3 -c \
+    "$root/scripts/python" -c \
         'import sys; from harness import foreign; print(foreign.build(sys.argv[1]))' "$1"
 }
 

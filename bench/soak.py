@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env -S sh -c 'exec "${0%/*}/../scripts/python" "$0" "$@"'
 """Shows whether memory, disk space or the CPU time of a write grow on three members that never restart.
 
     bench/soak.py [--writes N] [--minutes M] [--programs FOLDER]

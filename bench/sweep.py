@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env -S sh -c 'exec "${0%/*}/../scripts/python" "$0" "$@"'
 """Prints a table of what each operation costs Coracle and etcd: the servers, the proxies, the tools and the C library.
 
 "CPU" is that of the servers, the proxy, the tool or the client for one call, with the work that the call leaves behind.

@@ -36,11 +36,10 @@ case $system in
     build="dpkg-dev $(awk '!/^#/ { print $4 }' scripts/building/packages.txt)"
     # The others may have no such library; scripts/building/llhttp.sh then takes its sources.
     [ "$system" = "debian 13" ] || build=$(echo "$build" | grep -v llhttp)
-    essential="libcmocka-dev python3 python3-etcd3 python3-grpcio python3-cryptography python3-yaml
-        openssl nghttp2-client curl git rpm iproute2 procps spin"
-    full="python3-hpack python3-websocket jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core
-        chromium chromium-driver python3-selenium etcd-client etcd-server"
-    lint="ccache libcmocka-dev python3-pip python3-yaml mypy shellcheck jq ansible-core"
+    essential="libcmocka-dev python3 python3-venv openssl nghttp2-client curl git rpm iproute2 procps spin"
+    full="jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core
+        chromium chromium-driver etcd-client etcd-server"
+    lint="ccache libcmocka-dev python3 python3-venv shellcheck jq ansible-core"
     ! $known || [ "$system" = "debian 13" ] ||
         lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"
     static="ca-certificates rpm cmake make perl"
@@ -52,8 +51,7 @@ case $system in
 "fedora "*)
     manager=dnf
     build=$(awk '!/^#/ { print $5 }' scripts/building/packages.txt)
-    essential="libcmocka-devel libasan libubsan python3 python3-etcd3 python3-grpcio python3-cryptography python3-pyyaml
-        openssl nghttp2 curl git-core iproute procps-ng"
+    essential="libcmocka-devel libasan libubsan python3 openssl nghttp2 curl git-core iproute procps-ng"
     ;;
 *) manager="" build="" ;;
 esac
@@ -94,17 +92,12 @@ install() {
     esac
 }
 
-pip_install() { # folder in .deps, packages...
-    target=.deps/$1
-    shift
-    [ ! -d "$target" ] || return 0
-    echo "deps.sh: installing with pip, into $target: $*"
-    /usr/bin/python3 -m pip install --quiet --root-user-action=ignore --target "$target" "$@"
-}
-
-# Debian 12 has MkDocs 1.4, which cannot check anchors.
 install_mkdocs() {
-    pip_install mkdocs mkdocs==1.6.1 mkdocs-material==9.8.3 markdown==3.11.5 pymdown-extensions==12.3
+    [ ! -d .deps/mkdocs ] || return 0
+    set -- mkdocs==1.6.1 mkdocs-material==9.8.4 markdown==3.11.5 pymdown-extensions==14.1.1
+    echo "deps.sh: installing with pip, into .deps/mkdocs: $*"
+    python3 -m pip --version >/dev/null 2>&1 || install python3-pip
+    python3 -m pip install --quiet --root-user-action=ignore --target .deps/mkdocs "$@"
 }
 
 case ${1:-} in
@@ -128,7 +121,6 @@ case ${1:-} in
     install_mkdocs || echo "deps.sh: pip cannot get MkDocs; the site's test will be skipped" >&2
     ;;
 --site)
-    /usr/bin/python3 -m pip --version >/dev/null 2>&1 || install python3-pip
     install_mkdocs
     exit
     ;;
@@ -141,6 +133,9 @@ case ${1:-} in
         "--site | --list RELEASE]" >&2
     exit 2
     ;;
+esac
+case ${1:-} in
+--essential | --full | --lint | --test | --release) scripts/building/venv.sh ;;
 esac
 [ "$manager" = apt ] || exec scripts/building/deps-check.sh
 
@@ -156,11 +151,6 @@ if ! has_llhttp; then
 fi
 $known || scripts/building/deps-check.sh
 
-case ${1:-} in
---lint | --test | --release)
-    pip_install python ruff==0.17.8 || echo "deps.sh: pip cannot get ruff; its gate will be skipped" >&2
-    ;;
-esac
 case ${1:-} in
 --essential | --full | --test | --release)
     scripts/building/etcd-3.4.sh || echo "deps.sh: etcd 3.4 cannot be had; its tests will be skipped" >&2

@@ -85,7 +85,7 @@ refuses "includes: groups in a circle" "apart from its group" scripts/gates/incl
 refuses "includes: a program uses another" "another program" scripts/gates/includes.sh tests/gates/upward
 holds "banned calls: the tree" scripts/gates/banned.sh $c_files
 refuses "banned calls: a bad sample" "bad_call.c:8:" scripts/gates/banned.sh tests/gates/bad_call.c
-problems="/usr/bin/python3 -B scripts/docs/problems_page.py"
+problems="scripts/python scripts/docs/problems_page.py"
 holds "problems: the tree" $problems
 refuses "problems: no identifier" "does not end with LOG_PROBLEM" $problems tests/gates/bad_problem.c
 refuses "problems: no remedy" "needs a cause and a remedy" $problems tests/gates/bad_problem.c
@@ -141,12 +141,12 @@ refuses "calls: a circle" "in a circle" scripts/gates/calls.sh "$samples/circle"
 rm -rf "$samples"
 refuses "include paths: an upward include" "raft/raft.h" \
     clang-14 -fsyntax-only "-I$build/inc/base" tests/gates/upward/src/lib/base/up.c
-holds "tiers: the tree" /usr/bin/python3 -B scripts/testing/tiers.py "$build"
+holds "tiers: the tree" scripts/python scripts/testing/tiers.py "$build"
 samples=$(mktemp -d)
 meson setup "$samples" tests/gates/tiers >/dev/null
 for finding in "forgotten is not in exactly one tier" "unlisted_test.py is in no tier" "listed_test.py imports a test" \
     "topic forgotten has no essential test"; do
-    refuses "tiers: $finding" "$finding" /usr/bin/python3 -B scripts/testing/tiers.py "$samples" tests/gates/tiers
+    refuses "tiers: $finding" "$finding" scripts/python scripts/testing/tiers.py "$samples" tests/gates/tiers
 done
 rm -rf "$samples"
 

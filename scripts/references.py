@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env -S sh -c 'exec "${0%/*}/../scripts/python" "$0" "$@"'
 """Generates the manual's references of settings, commands, metrics, problems and Coracle's gRPC service.
 
 Each page begins with a written introduction. Everything below its marker is replaced.

@@ -8,5 +8,5 @@
 # Exit status: 0 nothing was found, 1 something failed, 2 wrong use.
 set -eu
 scripts=$(dirname "$0")
-[ -x /usr/bin/python3 ] || "$scripts/deps.sh"
-exec /usr/bin/python3 -B "$scripts/testing/run_search.py" "$@"
+command -v python3 >/dev/null || "$scripts/deps.sh"
+exec "$scripts/python" "$scripts/testing/run_search.py" "$@"

@@ -12,5 +12,5 @@
 set -eu
 cd "$(dirname "$0")/.."
 # Meson needs Python too, so a machine without it has everything still to install.
-[ -x /usr/bin/python3 ] || scripts/deps.sh
-exec /usr/bin/python3 -B scripts/testing/run_tier.py "$@"
+command -v python3 >/dev/null || scripts/deps.sh
+exec scripts/python scripts/testing/run_tier.py "$@"

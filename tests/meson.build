@@ -1,7 +1,7 @@
 cmocka_dep = declare_dependency(dependencies: cmocka_dep,
   link_whole: static_library('one_case', 'harness/one_case.c', dependencies: cmocka_dep))
 subdir('harness')
-debian_python = find_program('/usr/bin/python3') # it has the client libraries
+python = find_program('../scripts/python')
 harness_path = {'PYTHONPATH': meson.current_source_dir()}
 
 subdir('doubles')
@@ -55,7 +55,7 @@ foreach kind : ['integration', 'interop']
     foreach topic : options.get('topics', [])
       topics += 'topic-' + topic
     endforeach
-    test(row[0], debian_python, args: row[2],
+    test(row[0], python, args: row[2],
       suite: [kind, tier] + topics + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []) + room,
       env: harness_path + fronts + options.get('env', {}),
       timeout: options.get('timeout', tier in ['release', 'search'] ? 450 : 240),

@@ -9,7 +9,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 
-import yaml  # type: ignore[import]
+import yaml
 from markup import C_STRING, ROOT, c_text
 
 ALERTS = ROOT / "packaging/monitoring/alerts.yml"

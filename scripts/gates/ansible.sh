@@ -25,7 +25,7 @@ load)
     in_collection ansible-playbook --syntax-check -i localhost, "$collection"/playbooks/*.yml
     ;;
 lint)
-    tools=$(/usr/bin/python3 -B scripts/gates/tool.py ansible)
+    tools=$(scripts/python scripts/gates/tool.py ansible)
     in_collection PYTHONPATH="$tools" PATH="$tools/bin:/usr/bin:/bin" ansible-lint --offline --strict --nocolor
     ! grep ' 0 files' "$work/log" || exit 1
     ;;

@@ -3,7 +3,7 @@
 # Exit status 77: Helm cannot be had.
 set -eu
 cd "$(dirname "$0")/../.."
-helm=$(/usr/bin/python3 -B scripts/gates/tool.py helm)/helm
+helm=$(scripts/python scripts/gates/tool.py helm)/helm
 chart=${1:-packaging/helm/coracle}
 while read -r values; do
     # lint alone passes a template that calls `fail`.

@@ -5,7 +5,7 @@
 # vet first compiles all that a package imports. For Kubernetes that takes minutes, so only --deep does it.
 set -eu
 cd "$(dirname "$0")/../.."
-go=$(/usr/bin/python3 -B scripts/gates/tool.py go)
+go=$(scripts/python scripts/gates/tool.py go)
 export GOFLAGS=-mod=readonly GOWORK=off CGO_ENABLED=0 # as the tests build, to share Go's cache with them
 gate=${1:-}
 [ $# = 0 ] || shift

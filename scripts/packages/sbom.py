@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Prints the software bill of materials of a release, as CycloneDX 1.5.
 
     scripts/packages/sbom.py VERSION FILE...

@@ -116,14 +116,14 @@ def is_whole_release(options: argparse.Namespace) -> bool:
 
 def foreign_needs_command(tests: list[Test]) -> list[str]:
     commands = [shlex.join([*test.command, *test.environment.values()]) for test in tests if test.starts_members()]
-    return [sys.executable, "-B", "-m", "harness.foreign_needs", *commands]
+    return ["scripts/python", "-m", "harness.foreign_needs", *commands]
 
 
 def foreign_command(tests: list[Test], options: argparse.Namespace) -> list[str]:
     """Builds others' programs. All of them would take longer than a few rows of the release tier do."""
     group = RUNS[options.run].foreign
     if not options.case and (group != "all" or is_whole_release(options)):
-        return [sys.executable, "-B", "-m", "harness.foreign", group]
+        return ["scripts/python", "-m", "harness.foreign", group]
     return foreign_needs_command(tests)
 
 

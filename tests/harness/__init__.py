@@ -20,16 +20,7 @@ The other modules serve a few topics each, and say so in their first line.
 A test that imports any of them fails if a member ends in a way that the test neither caused nor declared, if a
 sanitizer reports in a process that the test started, or if one of its threads raises an exception.
 """
-import contextlib
-import os
-
 from harness import client_threads, verdict
-
-# python3-etcd3's generated code is too old for the C extension of a newer protobuf, such as Fedora 45's.
-with contextlib.suppress(ImportError):
-    from google import protobuf
-    if int(protobuf.__version__.split(".")[0]) >= 5:
-        os.environ.setdefault("PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION", "python")
 
 verdict.install()
 client_threads.install()

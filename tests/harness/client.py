@@ -1,4 +1,4 @@
-"""Calls to members, through Debian's gRPC library or in JSON, and the questions that many tests ask of a cluster."""
+"""Calls to members, through grpcio or in JSON, and the questions that many tests ask of a cluster."""
 import base64
 import json
 import pathlib
@@ -12,7 +12,7 @@ try:
     import grpc
     from etcd3 import etcdrpc as rpc
 except ImportError:
-    skip("python3-etcd3 is not installed")
+    skip("Python's etcd3 is not installed")
 
 # Each channel has a connection of its own, and reconnects quickly. The "min" is how long one attempt may take.
 OPTIONS = [("grpc.initial_reconnect_backoff_ms", 20), ("grpc.max_reconnect_backoff_ms", 200),

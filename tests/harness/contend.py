@@ -1,4 +1,4 @@
-"""Messages and stubs of etcd's services for locks and elections, which python3-etcd3 lacks."""
+"""Messages and stubs of etcd's services for locks and elections, which python-etcd3 lacks."""
 from harness.client import attempt, channel_to, rpc
 from harness.waiting import PATIENCE_S
 
@@ -42,12 +42,8 @@ def make_classes():
                 f.type, f.type_name = field.TYPE_MESSAGE, kind
             else:
                 f.type = {"bytes": field.TYPE_BYTES, "int64": field.TYPE_INT64}[kind]
-    pool.Add(file) if hasattr(pool, "Add") else pool.AddSerializedFile(file.SerializeToString())
-    get = getattr(message_factory, "GetMessageClass", None)
-    if not get:
-        factory = message_factory.MessageFactory(pool)
-        get = factory.GetPrototype
-    return {name: get(pool.FindMessageTypeByName("contend." + name)) for name in MESSAGES}
+    pool.Add(file)
+    return {name: message_factory.GetMessageClass(pool.FindMessageTypeByName("contend." + name)) for name in MESSAGES}
 
 
 class Contend:

@@ -7,7 +7,7 @@ from harness.verdict import skip
 try:
     from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 except ImportError:
-    skip("python3-protobuf is not installed")
+    skip("Python's protobuf is not installed")
 
 FACTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "facts")
 OWN_SERVICE = "coraclepb.Inspect"
@@ -50,7 +50,6 @@ def methods(descriptor_set, own=False):
     with open(descriptor_set, "rb") as f:
         for file in descriptor_pb2.FileDescriptorSet.FromString(f.read()).file:
             pool.Add(file)
-    make = getattr(message_factory, "GetMessageClass", None) or message_factory.MessageFactory(pool).GetPrototype
     rows = facts("services.tsv") + (own_rows(pool) if own else [])
-    every = [Method(row, lambda name: make(pool.FindMessageTypeByName(name))) for row in rows]
+    every = [Method(row, lambda name: message_factory.GetMessageClass(pool.FindMessageTypeByName(name))) for row in rows]
     return {method.name: method for method in every}

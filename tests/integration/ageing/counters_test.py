@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The revision, raft's index and term, and the store's count of changes all cross a power of two, under writes,
 watches, compactions, kills and a continuous backup. The IDs of leases and watches lie around it too.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The manual's production cluster passes five years in leaps, under writers that check every answer.
 
     years_test.py BUILD [--years N] [--leap DAYS]

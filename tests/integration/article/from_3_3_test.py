@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The article's reader runs etcd 3.3.11 on three hosts, and then installs our RPM on one host at a time. Clients of
 both APIs work meanwhile, and are held to the same checks as in a rolling restart of etcd before.
 

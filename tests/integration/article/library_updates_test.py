@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Static programs hold current libraries. The real apt reads a mirror in a folder here.
 
     library_updates_test.py

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A clone of this commit, built and installed by the manual in a Debian that debootstrap has just made. Three hosts
 start from that system, without the clone, and run a cluster and a program that uses the library.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The quickstart and the tests' preloaded libraries work in a checkout whose path a shell would split.
 
     odd_path_test.py BUILD

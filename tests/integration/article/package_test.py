@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The Debian package: its contents by mandoc's and systemd's checkers, and its service on a host. That is started,
 enabled, killed, moved to other folders, set wrong, upgraded, stopped and removed. What its sandbox forbids is tried
 from inside.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A whole release: each artefact is there with its checksum and one version, and the Debian package runs a cluster.
 
     release_test.py

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The RPM by docs/deploying/centos.md: made, published, installed from a file and from the repository, used as guides for etcd
 3.3 say, upgraded and removed.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the scripts say about a copy of the sources: its version, its changed files, and what a strange system lacks
 for a build. And how they share a build folder.
 

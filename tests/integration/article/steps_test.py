@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The operator's article, from its first line to its last: three hosts with the article's own
 addresses and file, and each of its commands run in order as it is typed. What each printed is
 asserted, and kept where --keep says.

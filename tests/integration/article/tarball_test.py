@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The tarball of static programs. Installed by the manual, it runs a cluster of three. Its programs also run where
 there is nothing else: in a root directory with /dev/null and /dev/urandom, on the system calls of Linux 3.10.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A change of users or roles overtakes writes. They are judged anew: each lands once, or not at all.
 
     overtaken_test.py ETCD DISK_FAULT

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What our clients repeat, and what they say of a write's fate, in front of servers that answer as they are told.
 
     fates_test.py ETCD LIBRARY_SHELL [CASE...]

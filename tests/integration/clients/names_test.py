@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Our clients reach a member although DNS is slow, and although its name has dead addresses too.
 
     names_test.py ETCD LIBRARY_SHELL [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl, the proxies and libcoracle leave a member that hangs, or whose disk is full or hangs.
 
     sick_test.py ETCD LIBRARY_SHELL DISK_FAULT [CASE...]

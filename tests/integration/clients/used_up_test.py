@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Our clients outlast the stream IDs of their connections. Here a connection has IDs for 20 calls.
 
     used_up_test.py ETCD LIBRARY_SHELL LATE_STREAMS [CASE...]

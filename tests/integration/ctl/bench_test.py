@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The load generator's flags and its report.
 
     bench_test.py ETCD ETCD_BENCH

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Our etcdctl beside Debian's (3.4.23), and where it is given beside etcd's own of 3.7, against the
 same cluster of another etcd: equal output byte by byte, equal exit codes.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What bash completes with the scripts that the tools print.
 
     completion_test.py ETCDCTL ETCDUTL

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl in front of three members of which some are dead, frozen or back; and the v2 API's
 cluster-health and member list beside Debian's.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """make-mirror between two clusters of which members are killed meanwhile: at the end the destination
 has just what the source has, under its own prefix.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Streams over three members of which each is killed or frozen in turn: a watch tells every change
 once and in order, a lease that is kept alive lives on, a lock is held by one at a time.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl revert makes a range equal to an earlier state, and overwrites nothing that its user has not seen.
 
     revert_test.py ETCDCTL ETCD|VERSION [memory]"""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """watch, lock, elect and lease keep-alive by our etcdctl beside Debian's (3.4.23), and where it is
 given beside etcd's own of 3.7, on the same cluster of another etcd: equal output, exit codes, and
 errors by 3.7.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What etcdctl tells a person at a terminal when it cannot connect, and that scripts get what they got before.
 
     terminal_test.py ETCD ETCDCTL

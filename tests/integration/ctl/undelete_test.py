@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl undelete brings back what a deletion took, and nothing else. Arguments: etcdctl, and our etcd or a version."""
 import os
 import random

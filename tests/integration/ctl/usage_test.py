@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What etcdctl says of wrong arguments, flags and settings: texts and exit codes of etcd's
 interface. No server is needed: none of it gets as far as a connection that answers.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Our etcdctl under ETCDCTL_API=2 beside Debian's (3.4.23) on the same etcd with --enable-v2: the same
 commands from the same state, equal stdout, stderr and exit codes; indices count from where each began.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One of three members has a failing disk, and may not repair itself.
 
     cluster_test.py ETCD [CASE...]

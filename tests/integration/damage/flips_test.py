@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Bits flip in each kind of file under a running member, after it has read them once. Every kind of read then
 gives what it gave before, or an error that names the cause.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """While a test holds the cleaning, a member keeps its segments and takes writes. Afterwards it cleans again.
 
     held_cleaning_test.py ETCD

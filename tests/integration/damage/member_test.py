@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the clients and the operator of one member see when its disk damages stored bytes.
 
     member_test.py ETCD [CASE...]

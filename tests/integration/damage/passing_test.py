@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An error of the system is no damage, and a verdict ends when its cause has ended.
 
     passing_test.py ETCD DISK_FAULT [CASE...]

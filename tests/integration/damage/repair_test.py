@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The scrub finds damage under a running member, which then gets a new store and keeps its ID.
 
     repair_test.py ETCD ETCDUTL [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Each kind of file is flipped, cut and deleted on a stopped leader and a stopped follower, under writers. With
 --auto-repair=all the member comes back whole and as a voter, under whichever ID, and no acknowledged write is lost.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """--auto-repair=all: a member that has lost its log is replaced under a new ID, or waits if that is not safe.
 
     replace_test.py ETCD ETCDUTL [CASE...]

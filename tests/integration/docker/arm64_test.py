@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The cross-built images for arm64 run their commands and health checks under QEMU.
 
     arm64_test.py [STATIC_ARM64_BUILD]

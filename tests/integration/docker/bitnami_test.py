@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The start script of the image for Bitnami's files and chart, in a root folder of its own and without an engine.
 
     bitnami_test.py BUILD [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Files for etcd's image, for Bitnami's and for our earlier one work on a real Docker engine if only the image changes.
 
     compose_test.py BUILD [CASE...]

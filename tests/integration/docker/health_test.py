@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the images need of the programs, without an engine: the health check, and logs without secrets.
 
     health_test.py BUILD

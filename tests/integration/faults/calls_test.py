@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One call after the other of a member on its files and sockets fails, with each error that it may
 have, once or for a while; or it takes long, or the process is killed right there; or the disk forgets
 a write, and tells of that once. The same happens to the tools while they save and restore backups.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Three members are killed, all at once too, and stopped in their tracks while clients write and
 read; nothing acknowledged is lost, no read is stale, and all members end up the same.
 

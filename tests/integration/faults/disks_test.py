@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One member's data lie on a small disk of its own, with each filesystem that this machine has: the
 disk fills up under load, gets room again, and then loses writes. The member says what is wrong and
 comes back; nothing acknowledged is lost, and all members end up the same.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Leaders are killed and frozen, with TLS and a learner. The survivors notice which of the two it was, and writes go
 on. tests/unit/consensus/replica/failover_test.c checks the times, and leader_kills_test.py what becomes of calls.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Calls at a member without a leader: what it declines, what it goes on serving, and that it does not send a write
 later whose caller has given up.
 

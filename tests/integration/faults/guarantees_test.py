@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Statements of docs/reference/guarantees.md that the simulator cannot see, because the server's front decides them.
 
     guarantees_test.py ETCD FAULT_LIBRARY [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members are killed again and again, in the middle of writes, compactions, cleanings, checkpoints,
 backups and starts. After each round no acknowledged change is missing, no deleted key is there, all
 members have the same hash, and so has what is restored from a backup.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Kills the leader again and again under counting writers, readers and the holder of a lease. No write may be lost or
 doubled, no read stale, and no lease end early. Where all members are ours, no call at a survivor may fail either.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Leadership moves away from a cut link and from slow links, and stays under load, jitter and loss.
 
     leader_links_test.py ETCD SWITCH BENCH [--only CASE] [--members N] [--beside PROGRAM] [--seconds N]

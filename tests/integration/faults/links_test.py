@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members that are far apart: each packet between them takes longer than any of their timers but the
 election's, some are lost, and links carry one way only. Writes, linearizable reads and leases work at
 each member all the same, and nothing acknowledged is lost.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Three members in network namespaces of their own, with real links between them that lose packets
 one way or both; members are killed, stopped, given a wrong clock, a disk whose nth call fails and
 one that is full. Nothing acknowledged is lost, no read is stale, all end up the same.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Power cuts on real filesystems: each acknowledged write stays, and all members return without a person or a repair.
 
     power_test.py ETCD POWER_DISK STORY... [--filesystem KIND] [--seed N] [--rounds N]

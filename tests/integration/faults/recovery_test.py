@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What follows a fault of the disk: room comes back, watchers move on, and lost blocks are not copied.
 
     recovery_test.py ETCD FAULT_LIBRARY ETCDCTL ETCDUTL [CHECK...]

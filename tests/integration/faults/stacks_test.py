@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An error that may pass costs nothing. In a start, a takeover from etcd, a join and a cleaning, the calls on files
 from one call stack after the other fail, once or for good. The member goes on, or exits with the system's reason. It
 never speaks of damage or of its replacement, and afterwards has its keys, its origin and its history.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Careless clients use three members and their proxies, while the leader moves, authentication comes and goes, and a
 member receives a snapshot. It is made for the sanitizers.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Crowds of readers in a container of 128 MiB: those who do not read cost little and get their answers whole later, and
 those who only watch leave room for further streams.
 

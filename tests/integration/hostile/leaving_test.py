@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A watch among pipelined requests ends with its client, although the member has stopped reading the socket.
 
     leaving_test.py ETCD [CASE...]

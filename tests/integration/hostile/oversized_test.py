@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A stranger's request that is past a limit costs little more than its own size, whatever its shape.
 
     oversized_test.py ETCD [--any-memory]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Mutated bytes on the client port and on the peer port of a running member: it stays alive, serves
 reads and writes between them, and neither its memory nor its descriptors grow.
 

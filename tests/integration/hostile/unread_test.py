@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Clients that go on asking and do not read what comes back: a member stops reading from them before
 its memory grows, serves others meanwhile, and answers all that it had read once they read again. And
 clients that hold very many calls open, or messages half sent: others are served meanwhile.

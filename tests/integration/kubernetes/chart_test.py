@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the packaged chart makes of its values. It needs only Helm, and no node.
 
     chart_test.py

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A control plane of Kubernetes loses nothing while its members fail, or move between etcd and Coracle.
 
     control_plane_test.py ETCD PODS [VERSION]

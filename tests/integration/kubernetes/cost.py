@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a control plane costs its three members while Pods are made, scheduled, and half of them deleted.
 
     cost.py ETCD PODS

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A release with the default values goes through every trouble, in a seeded order and under checked writers.
 
     helm_chaos_test.py BUILD [SEED]

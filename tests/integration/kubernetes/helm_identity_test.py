@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """On a real node: another cluster's volume, changes of users, and what restore.check promises.
 
     helm_identity_test.py BUILD [STORY...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """On a real node: a wrong restore, the next thing that an operator tries, and then the undo that Helm has printed.
 
     helm_pairs_test.py BUILD [--pairs PATTERN...]

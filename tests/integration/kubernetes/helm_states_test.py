@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Interrupts each change of the chart after each durable step, and then goes on with it or takes it back.
 
     helm_states_test.py BUILD [--chart FOLDER] [--orders N] [--members N] [--seed N] [CHANGE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The chart and the manifests on a real node, by the commands of docs/deploying/helm.md and containers.md.
 
     helm_test.py BUILD [STORY...]

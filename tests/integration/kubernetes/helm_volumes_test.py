@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Starts the chart's Pods on arbitrary volumes.
 
     helm_volumes_test.py BUILD [--chart FOLDER] [--samples N] [--seed N] [START...]

@@ -24,7 +24,7 @@ from harness.waiting import wait_for
 try:
     import yaml
 except ImportError:
-    skip("python3-yaml is not installed")
+    skip("Python's yaml is not installed")
 
 START_S = 300
 ENGINE = "unix:///no-engine.sock"

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Where the real scheduler puts the members of the chart and of kubernetes.yaml, among mock nodes.
 
     placement_test.py ETCD

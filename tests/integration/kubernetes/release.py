@@ -22,7 +22,7 @@ from integration.manual.ledger import blocks, ran
 try:
     import yaml
 except ImportError:
-    skip("python3-yaml is not installed")
+    skip("Python's yaml is not installed")
 
 ADDRESS = "10.244.0.1"
 PATIENCE_S = 600

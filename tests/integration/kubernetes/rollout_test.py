@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How far a bad value gets in the chart and in kubernetes.yaml, with either StatefulSet controller of real_node.py.
 
     rollout_test.py BUILD [STORY...]

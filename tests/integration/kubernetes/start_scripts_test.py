@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What well-known start scripts look at: the file member/snap/db, the identity, and lines of the log.
 
     start_scripts_test.py ETCD DISK_FAULT [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What clients are told: each write that was carried out is answered so, however large its answer is,
 whatever others read meanwhile, and whatever has become of the bytes that it replaced.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Values that are not in the page cache are answered correctly, and the loop does not wait for them.
 
     cold_reads_test.py ETCD [log]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Each kind of call costs what its answer needs, and no loop waits for the disk.
 
     cost_test.py ETCD [--growth | --evicted DISK_FAULT] [CALL...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The KV service at the JSON gateway answers as Debian's etcd does: the same requests to both, short
 lists and long ones, the same JSON in the same order.
 

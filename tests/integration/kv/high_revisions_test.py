@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Reads, watches and compactions work at any revision that a restore accepts.
 
     high_revisions_test.py ETCD ETCDCTL ETCDUTL

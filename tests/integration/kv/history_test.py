@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One long random history of key-value calls on another etcd and on ours: equal answers field by
 field, equal errors, equal hashes.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A member's heap takes no huge pages, which would break the formula of docs/deploying/requirements.md.
 
     huge_pages_test.py ETCD

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """While the store's disk answers no read, only the calls that need one wait.
 
     hung_reads_test.py ETCD ETCDCTL DISK_FAULT [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Thousands of keys deleted in one request, on Debian's etcd and on ours: answers, pages of the
 revision before, leases, events and hashes are equal, also after a kill right behind the deletion.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The formula of docs/deploying/requirements.md holds through a restart, snapshots, a repair and a compaction, under a real cap.
 
     memory_formula_test.py ETCD ETCD-BENCH KEYS

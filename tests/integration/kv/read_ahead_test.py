@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A store that just fits in memory is preloaded whole, and all readers of many values read it in large pieces.
 
     read_ahead_test.py ETCD DISK_FAULT

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Very many leases: what they cost, how fast they are granted, and how they all end at once while
 others write.
 

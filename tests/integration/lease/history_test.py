@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One random history of leases, transactions and keys on another etcd and on ours: equal answers
 field by field, equal errors, equal hashes. Times to live are equal but for the time that calls take; the ends of
 leases are waited for on both sides.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Many renewals on one stream, and renewals at a leader that was paused or a member that stops.
 
     renewals_test.py ETCD FAULT_LIBRARY [CASE...]

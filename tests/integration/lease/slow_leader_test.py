@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Keep-alives while followers apply entries that the leader's own disk does not have yet.
 
     slow_leader_test.py OURS SLOW_SYNC

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Writes that lay in a member's sockets while it opened a snapshot, and were given up there, take no effect.
 
     given_up_test.py ETCD DISK_FAULT

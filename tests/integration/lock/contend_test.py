@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The services for locks and elections: step by step the same as another etcd's, and many clients
 who contend while members are killed.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What becomes of calls while a member, its disk or a client stands still.
 
     pauses_test.py ETCD FAULT_LIBRARY ETCDCTL [CHECK...]

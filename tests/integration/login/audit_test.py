@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """--audit-log has one record for each refused or changing call, and no value, password or token.
 
     audit_test.py ETCD SCHEMA

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl logs in in all the ways that people use, and again when its token has ended.
 
     ctl_test.py ETCDCTL [ETCD ETCDUTL]        without ETCD: against Debian's etcd

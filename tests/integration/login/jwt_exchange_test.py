@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """For each family of signatures, etcd 3.7 accepts our tokens and we accept etcd's. The key files
 come in the forms that openssl writes.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Every method, called by every kind of caller, over gRPC and the gateway, at the leader and at a
 follower, with both kinds of tokens. The expected answers are in tests/facts/auth_matrix.tsv. If
 etcd 3.7 can be built, it gets the same calls, and each status code and error text must be the same.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Adds the users of docs/deploying/production.md and docs/deploying/security.md, and tries what each user may then do.
 
     recipes_test.py ETCD ETCDCTL ETCDUTL

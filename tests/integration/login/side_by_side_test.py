@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Random users, roles and requests go to our member and to etcd 3.7. All answers must be equal."""
 import argparse
 import collections

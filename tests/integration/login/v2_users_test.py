@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Users and roles of the v2 API. Our tool and server answer as Debian's etcd 3.4 does, and the v2
 API is no way around the permissions of the v3 API.
 

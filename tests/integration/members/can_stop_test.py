@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`member can-stop` with each kind of server, without /metrics, and with answers that are hard to cause.
 
 Arguments: etcd, etcdctl, the schema."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members of a running cluster come and go, with Debian's etcdctl at the controls.
 
     changes_test.py ETCD [PART...]

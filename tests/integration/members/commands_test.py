@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl member add --promote and member replace, and names in place of IDs.
 
 Arguments: etcd, etcdctl, etcdutl; names of parts (default: those of the ordinary run), or `all`."""

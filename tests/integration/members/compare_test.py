@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The same calls about members on a cluster of ours and on another etcd's: equal codes, texts and
 answers.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Beside a full, damaged or dead member, the server, its pages, the doctor and etcdctl agree on who is needed.
 
 Arguments: etcd, etcdctl, the fault library."""

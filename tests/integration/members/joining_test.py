@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcd --join, and learners that ask for their own promotion.
 
 Arguments: etcd, etcdutl; names of parts (default: those of the ordinary run), or `all`."""

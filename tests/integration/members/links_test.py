@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members come, go, are promoted and replaced under load, over links that take their time.
 
     links_test.py ETCD [--changes N] [--seed S] [--members 1,3] [--ways 0,300]

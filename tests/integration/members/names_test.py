@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The name of a lost member gets no answer. The others still find each other, and install a snapshot.
 
     names_test.py ETCD [snapshot]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Read replicas: learners that serve clients like followers, and never vote.
 
 Arguments: etcd, etcdutl; names of parts (default: those of the ordinary run), or `all`."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Temporary credentials from a process, from STS and from a container's agent. Every endpoint is a mock on loopback."""
 import json
 import os

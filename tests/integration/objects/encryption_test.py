@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Encrypted objects come back only whole, under their own name and with their key."""
 import tempfile
 from pathlib import Path

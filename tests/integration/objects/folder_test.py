@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Objects in a folder: the contract, private files, and what a killed put leaves."""
 import os
 import tempfile

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Objects in an S3 that fails, delays and loses answers; TLS, addresses, encryption and credentials."""
 import os
 import tempfile

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Objects in a real S3 server that checks signatures."""
 from harness import s3
 from harness.pki import Cert

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Prometheus scrapes three members. Every alert is silent at first, and fires when its cause is
 brought about. Only the rules' waiting times and windows are shortened, not their thresholds."""
 import contextlib

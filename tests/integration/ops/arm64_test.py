@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The cross-built arm64 packages under QEMU: a member leads native ones, and each architecture
 starts from the other's data directory.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcd-backup with frozen members, damaged snapshots and lost data; the owner of a restore."""
 import os
 import signal

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Types commands with tabs into shells, and runs them.
 
     completions_test.py BUILD bash|zsh|fish...

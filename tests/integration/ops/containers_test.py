@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Builds the images, and runs them as compose.yaml says.
 
     containers_test.py BUILD [STATIC_BUILD]
@@ -11,7 +11,7 @@ from ops_common import ROOT
 try:
     import yaml
 except ImportError:
-    skip("python3-yaml is not installed")
+    skip("Python's yaml is not installed")
 
 FILES = ROOT / "packaging/container"
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Nightly snapshots go to a bucket and come back. No copy is removed before its successor is verified."""
 import os
 import re

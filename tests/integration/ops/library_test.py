@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """libcoracle installed outside the repository: its ABI, the manual's program, and the examples on
 three members with TLS and users.
 

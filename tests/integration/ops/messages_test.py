@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the log says about a wrong cluster token, a read-only disk and a quota that is used up."""
 import errno
 import json

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The rules and the dashboard use only metrics that members serve, the manual explains every
 alert, and promtool accepts all queries. alerts_test.py makes the alerts fire.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A member on a narrow link refuses what it cannot take, says so, and recovers.
 
 With the argument "modest": from 30 s on, no write of a modest client fails.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Patroni runs PostgreSQL on three members. The primary's host dies while a member is down, and
 again while the leader changes. Each time a replica takes over with all rows."""
 from harness.client import wait_leader

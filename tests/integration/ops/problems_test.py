@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Causes each problem of the manual's table, and finds it in every place that shows health.
 
     problems_test.py BUILD data|browser [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """apt, with a state of its own, resolves the packages' dependencies, accepts the signed repository,
 and refuses it after a change. Nothing is installed on this machine."""
 import shutil

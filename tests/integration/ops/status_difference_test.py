@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The status page's differences, in Chromium: on random lists and values, and as a reader sees them.
 
     status_difference_test.py BUILD [SEED]

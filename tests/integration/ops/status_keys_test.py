@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The status page's keys, leases, locks, space and clients in Chromium: over TLS, as several users, by the keyboard and
 on a phone, with hostile, binary and large keys and values.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The status page while time passes: leases end, members restart, logins are refused, and the reader moves about.
 
     status_live_test.py BUILD [firefox]

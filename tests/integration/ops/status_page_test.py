@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The status page in Chromium: live figures, events, failures, a phone, the dark, the keyboard, signing in.
 
     status_page_test.py BUILD

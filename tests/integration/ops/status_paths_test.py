@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the status page asks, without a browser: its lists against a model, and every path for every kind of caller.
 
     status_paths_test.py BUILD [SEED]

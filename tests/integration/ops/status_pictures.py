@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Makes the manual's pictures of the status page, from a cluster that has been in use for some minutes.
 
     status_pictures.py BUILD FOLDER [SECONDS]

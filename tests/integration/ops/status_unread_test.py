@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Answers of the status page that a client asks for all at once, and never reads, take little memory.
 
     status_unread_test.py BUILD

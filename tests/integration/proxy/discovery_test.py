@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """New members find each other through another cluster, the discovery service."""
 import sys
 

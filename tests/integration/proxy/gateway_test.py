@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcd gateway: members that go and come back, clients that are slow, and flags that are wrong."""
 import random
 import socket

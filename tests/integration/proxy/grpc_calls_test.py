@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Calls through the gRPC proxy: cache, namespace, leases, slow clients, member lists and pages."""
 import json
 import os

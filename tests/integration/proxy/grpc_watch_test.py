@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Watches through the gRPC proxy keep the promises of docs/reference/guarantees.md, and share the members' work."""
 import random
 import shutil

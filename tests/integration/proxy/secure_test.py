@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Users and TLS with the gRPC proxy and with the discovery service."""
 
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """DNS SRV records for members, etcdctl and the proxies."""
 import socket
 import struct

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`etcdctl restore`: which snapshot it takes from a folder, where it puts it, and what it says."""
 import os
 import pty

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The table of operators' mistakes: each way to bring a cluster's files into service, crossed with each mistake.
 
     mistakes_test.py ETCD DISK_FAULT [--sample] [--kills] [--only REGEX]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Nothing deletes a file that somebody else has made: etcd-backup, a start, a restore, a package's removal, and
 the quickstart."""
 import os

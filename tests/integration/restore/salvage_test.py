@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`etcdutl snapshot salvage`: the data of a store whose write-ahead log is damaged or lost."""
 import json
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`etcdctl restore` and `etcd doctor` use what systemd gives to the member, and a restore makes one cluster."""
 import os
 import shlex

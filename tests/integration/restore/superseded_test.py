@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcd's member/snap/db after a takeover: it serves etcd for as long as it can, and is renamed then.
 
     superseded_test.py ETCD DISK_FAULT VERSION

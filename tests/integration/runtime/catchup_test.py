@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A follower that was away while many entries were written catches up out of the leader's log
 files; the leader does not hold them in memory.
 

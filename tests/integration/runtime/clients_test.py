@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Slow and greedy clients cost the server bounded memory, and the others are served meanwhile.
 
     clients_test.py ETCD

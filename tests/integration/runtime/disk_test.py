@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One member's disk stalls, fails and fills up; the cluster goes on and the member comes back.
 
     disk_test.py ETCD FAULT_LIBRARY

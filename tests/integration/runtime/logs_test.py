@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the log says and where it goes; who does not read it blocks nobody.
 
     logs_test.py ETCD FAULT_LIBRARY

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members and tools on the system calls of Linux 3.10 (2013): whatever is newer answers ENOSYS, as it
 would there, by a filter that this test and all that it starts are under.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A file of settings that was copied to another host, with each line in turn forgotten, or with the
 remarks behind its values, or as another system or editor saved it: one line says which setting is
 wrong, the exit code is 1, and nothing is left on the disk, so that the corrected file works. The

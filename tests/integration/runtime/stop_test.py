@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members are stopped and killed under load: a stop hands leadership over first and loses
 nothing; without a leader the rest goes on, without a quorum it says so, and it heals.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Snapshots and restores that are cut down half-way, and files that are damaged.
 
     damage_test.py ETCD ETCDCTL ETCDUTL [--files N] [--kills N] [--seed N]

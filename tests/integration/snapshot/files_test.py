@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Backups as people's files: what exits 0 can be restored, also where two save to one name; files
 that the tools did not make stay as they are; links lead to what they name; what root makes for a
 service belongs to it; what was killed is no hindrance.

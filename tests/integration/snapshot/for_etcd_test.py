@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A restore for etcd takes the keys straight from the snapshot. Its files must equal, byte for byte, those of a plain
 restore and an export, which go through a whole store. Both must refuse the same damaged snapshots.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A snapshot of a large store while writes go on: the member's memory does not grow with it, and no write fails.
 
     large_test.py ETCD ETCDCTL BENCH [--keys N]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Maintenance.Snapshot as a client sees it: the messages' form, the digest, the gateway, streams
 that are cut, and what a stream that nobody reads keeps.
 

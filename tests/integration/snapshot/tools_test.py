@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Snapshots both ways between ours and another etcd: each side's tools save, look into and restore
 files of the other's members, and what starts from them has equal HashKV at every readable
 revision, equal members and leases.

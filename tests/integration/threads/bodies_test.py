@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """In a small container, HTTP bodies wait for credit as gRPC messages do, and take turns with them. They give way to
 the bounds that share memory with them.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Many large writes at once fit a small container, and hold up no read.
 
     large_writes_test.py ETCD ETCD_BENCH DISK_FAULT [many]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Bursts of twice what the queues between fronts, core, leader and workers hold. A full queue makes other work no
 dearer, a bystander is served, and the burst ends.
 

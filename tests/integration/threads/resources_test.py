@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A member fits its threads and its limits to what it may use, and spreads its connections over the threads.
 
     resources_test.py ETCD

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """With 32 client threads, a client can use as much of the limits as with one, and all clients together no more.
 
     sharing_test.py ETCD DISK_FAULT [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Three busy members are stopped, killed and sent snapshots, and every answer must fit one history. It is made for
 the thread sanitizer with pauses, whose reports fail it too.
 

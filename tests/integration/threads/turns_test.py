@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Pairs of clients take turns at a lock, and then at an election. A waiter that misses the release hangs.
 
     turns_test.py ETCD LOCK_TURNS TURNS

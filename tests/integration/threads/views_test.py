@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Beside a writer, each answer of the v2 API belongs to one moment, and that moment is not too early.
 
     views_test.py ETCD [WRITES]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Certificates are named before they expire, and those that are renewed in time raise nothing."""
 import json
 import re

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A member whose store was damaged on purpose, in a cluster of three: it is found, named, and the
 alarm is raised; nothing is raised where nothing differs, or where no majority says who is wrong.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """When Defragment answers, it has finished, and no file of the store holds a compacted value.
 
     defragment_test.py ETCD ETCDCTL DISK_FAULT [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The whole life of a store that is full, on another etcd and on ours: the same answers at each
 step. And the limits of requests, which need no full store.
 

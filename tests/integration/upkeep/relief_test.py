@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """--auto-compaction-at-quota: history does not stop the cluster, and the quota's alarm lifts itself.
 
     relief_test.py ETCD DISK_FAULT [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a cluster does by itself and says of itself: automatic compaction, defragmentation under load,
 readiness and liveness, the metrics of all that; leases whose leader stands still.
 

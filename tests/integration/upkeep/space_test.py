@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A client that stops reading stops no writer, and space that is free counts as free.
 
     space_test.py ETCD ETCDCTL [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl du and Inspect.DiskUsage, against what a client can work out from ranges and events.
 
     du_test.py ETCD [--seed FIRST] [--seeds N] [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcdctl top and Inspect.Top.
 
     top_test.py ETCD [CASE...]

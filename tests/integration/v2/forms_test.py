@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Forms whose fields are separated by `;`, as Apache Celix sends them and etcd 3.3 reads them."""
 import json
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One random history of calls of the v2 keys API on Debian's etcd (--enable-v2) and on ours: equal
 status, actions, nodes, errors and times to live; indices equal up to a mapping that keeps their
 order. Waits are answered alike, those for the past and those for what comes.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Many waits of the v2 API at once. They share watches of the store, and each gets exactly its own events, whether
 it begins in the history, now or in the future, and while others come and go.
 

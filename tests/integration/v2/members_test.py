@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """/v2/members and /v2/stats of ours beside another etcd's: the same requests to each, equal answers.
 
     members_test.py ETCD [--other ETCD]    (Debian's etcd unless named)

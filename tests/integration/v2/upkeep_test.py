@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the API of etcd 2 keeps up by itself, as its users expect it: writing for ever does not fill
 the quota; clients of etcd 3 that delete everything leave its nodes alone; times to live hold over a
 crash; nothing stays of an expired directory; values and lists of any size that etcd takes.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A new checkout takes the builds of another, and builds nothing again. A small project stands for ours."""
 import shutil
 import tempfile

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The harness itself: each of its faults fails a test that asserts nothing, however that test ends.
 
     faults_test.py ETCD FAULTY SANITIZERS

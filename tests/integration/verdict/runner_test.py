@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What scripts/test.sh makes of tests that pass, fail, skip, hang or are interrupted. Small programs play them."""
 import argparse
 import contextlib

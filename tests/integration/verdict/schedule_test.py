@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The schedule of the release tier keeps its limits on all small sets of rows, and on large random ones."""
 import itertools
 import random

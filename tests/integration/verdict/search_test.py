@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What scripts/search.sh tries, and what it makes of a finding and of an interruption.
 
 Usage: search_test.py BUILD_FOLDER SIMULATOR

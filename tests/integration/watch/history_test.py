@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The same random writes to another etcd and to ours, and the same watchers on both: each form of
 range and start, filters, prev_kv, ids of either side, cancels, compactions, progress. Every watcher
 must be told the same on both, and each revision in one response.

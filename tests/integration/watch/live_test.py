@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Watches of a running cluster: clients that do not read, members that die, leaders that change or
 are missing, progress by time, the gateway, and the clients that others wrote.
 
@@ -336,7 +336,7 @@ def others(ours):
             assert line, "the command was not run"
         run.terminate()
         run.wait()
-        print("others: python3-etcd3, etcdctl watch, etcdctl watch with a command")
+        print("others: python-etcd3, etcdctl watch, etcdctl watch with a command")
 
 
 CASES = [slow_clients, million, failover, no_leader, timed_progress, many_watchers, gateway, others]

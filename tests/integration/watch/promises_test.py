@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a watch promises, where clients' libraries rely on it: parts of an event stay together,
 answers of several revisions stay small, a client can go on behind the header that it has seen, and
 a compaction takes nothing from a client that was only slow for a moment.

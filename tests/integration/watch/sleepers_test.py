@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Events reach watchers on other threads than the writer's, while those threads sleep through unwatched keys.
 
     sleepers_test.py ETCD [THREADS]

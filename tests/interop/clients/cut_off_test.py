@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A member that is cut off from its peers, under client libraries that others wrote. Go's repeats a declined write,
 which rests on the text of the error. The others wait, and get etcd's error.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The same clients, in several languages and in all their habits at once, against etcd 3.7 and
 against ours. What they were told is held against each store's history; ours must do nothing wrong
 that etcd did not do in the same run.
@@ -19,6 +19,7 @@ import random
 import select
 import signal
 import subprocess
+import sys
 import threading
 import time
 
@@ -32,7 +33,7 @@ from gauntlet_history import Checker, History, Report
 
 LANGUAGES = {
     "go": lambda: [foreign.build("go-gauntlet")],
-    "python": lambda: ["/usr/bin/python3", foreign.SOURCES / "gauntlet.py"],
+    "python": lambda: [sys.executable, foreign.SOURCES / "gauntlet.py"],
     "node": lambda: ["node", foreign.build("node") + "/gauntlet.js"],
     "java": lambda: ["java", "-Xmx512m", "-cp", "{0}:{0}/lib/*".format(foreign.build("java")), "Gauntlet"],
     "rust": lambda: [foreign.build("rust")],

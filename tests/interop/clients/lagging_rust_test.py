@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A Rust watcher that falls behind a burst keeps its connection, and the lease stream on it. Rust's h2 closes a
 connection on which too many small frames wait unread.
 

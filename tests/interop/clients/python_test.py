@@ -1,5 +1,5 @@
-#!/usr/bin/python3
-"""python3-etcd3's locks and leases against members of ours.
+#!/usr/bin/env python3
+"""python-etcd3's locks and leases against members of ours.
 
     python_test.py OURS [CLIENTS]
 """
@@ -14,7 +14,7 @@ from harness.waiting import PATIENCE_S, wait_for
 try:
     import etcd3
 except ImportError:
-    skip("python3-etcd3 is not installed")
+    skip("Python's etcd3 is not installed")
 
 
 def connect(member):

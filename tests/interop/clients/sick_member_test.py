@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcd's Go client calls a cluster, with TLS and a user, while its members are restarted in turn, while the disk of
 one hangs or fills up, or while the leader is killed.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """etcd's Go client, as etcd's own etcdctl uses it, recovers when a member cancels it for reading too slowly.
 
     slow_reader_test.py ETCD [CASE...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The rules by which others' programs decide, played on etcd and on Coracle. They must come to the same end.
 
     tools_test.py ETCD DISK_FAULT [CASE...]

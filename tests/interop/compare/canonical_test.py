@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a request becomes on its way into the log and out of it, ours against etcd's own libraries.
 
     canonical_test.py TOOL VERSION [--count N] [--seed N]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Generated chains and PEM files get the same verdict from us as from etcd 3.7's transport package.
 
     certificates_test.py TOOL [--chains N] [--files N] [--seed N]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Answers are cut into DATA frames, chunks and WebSocket frames as etcd 3.7 cuts them. No protocol promises these
 boundaries, but Erlang's eetcd takes one message from each frame, and Perl's Net::Etcd one from each chunk.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """One long random history of key-value calls on an etcd 3.7 and on ours, compared as bytes: every
 field of every answer, those that older stubs do not know too; every error's code and text; hashes
 at each revision; ranges as streams.

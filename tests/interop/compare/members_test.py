@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members of ours and of etcd 3.7 join each other's clusters and leave them, and answer the same to
 the same calls about members.
 
@@ -16,7 +16,7 @@ def main():
     theirs = foreign.etcd("3.7")
     for base, joiner in ((theirs, ours), (ours, theirs)):
         print("%s <- %s: %d writes" % (base, joiner, membership.mixed(base, joiner)))
-    return subprocess.run(["/usr/bin/python3", compare, ours, theirs],
+    return subprocess.run([sys.executable, compare, ours, theirs],
                           timeout=800).returncode
 
 

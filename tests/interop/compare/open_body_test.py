@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A POST whose body stays open, as Tarantool's client sends it, gets the same from etcd 3.7 and from Coracle. Then
 Coracle's bounds on such a body.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a member says to those who reach its peer port: etcd 3.7 and ours, asked the same things with
 right and wrong headers, answer with the same status, headers and text.
 

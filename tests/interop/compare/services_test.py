@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Random requests of all services, valid and invalid, over gRPC and the JSON gateway, to a member of etcd 3.7
 and to one of ours. Answers, status codes and error texts must be equal, except where
 docs/reference/differences.md says otherwise.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Under concurrent writers, a watcher that keeps up gets one response for each revision, from etcd 3.7 and from
 Coracle alike. go-micro's registry, for one, reads only the first event of a response.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The gateway over WebSocket: the library websocket-client gets the same from etcd 3.7 and from Coracle. Then what
 only Coracle promises: its bounds, and that other sites cannot borrow a browser's cookie or certificate.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The procedures of etcd's guides that change URLs or certificates, with the mistakes that operators make in them.
 
     procedures_test.py ETCD ours|theirs first|few|rest|STORY...

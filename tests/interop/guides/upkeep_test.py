@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The procedures of etcd's guides that change settings one member at a time, or the size of the cluster.
 
     upkeep_test.py ETCD ours|theirs [STORY...]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Greedy clients and troubles that a seed chooses must not make modest clients fail.
 
 Modest clients read, write and renew a lease meanwhile. If none of their calls fails, one play is enough. Otherwise the

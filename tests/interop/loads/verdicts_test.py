@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The judgement of plays, on made-up journals."""
 import json
 

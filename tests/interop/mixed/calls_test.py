@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members of ours beside members of real etcd, in one cluster of three.
 
     calls_test.py ETCD KINDS [--calls N] [--hostile N] [--rounds N] [--seed N]

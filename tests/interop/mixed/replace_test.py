@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """--auto-repair=all beside members that know nothing of it.
 
     replace_test.py ETCD OTHER

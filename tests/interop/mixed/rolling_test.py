@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A running cluster of etcd becomes one of ours, one member at a time, and goes back the same way.
 
     rolling_test.py ETCD KIND

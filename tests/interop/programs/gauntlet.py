@@ -1,4 +1,4 @@
-"""python3-etcd3's part of the gauntlet; what it takes and writes is in gauntlet_history.py.
+"""python-etcd3's part of the gauntlet; what it takes and writes is in gauntlet_history.py.
 
     gauntlet.py ENDPOINT,… NAME SEED SECONDS JOURNAL
 """

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Plays the same stories of trouble on etcd 3.7 and on Coracle, and fails where clients fare worse with Coracle.
 
 Chance decides much in one round, so a story is played again while its sums are worse, until findings.py can tell

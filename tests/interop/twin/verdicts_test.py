@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The twin test's verdicts on made-up plays: it finds faults, bears with luck, and excuses only what known.py names."""
 import random
 

@@ -1,4 +1,4 @@
-"""python3-etcd3, or kube-apiserver with a user, in a twin story; tests/interop/twin/actors.py describes the output.
+"""python-etcd3, or kube-apiserver with a user, in a twin story; tests/interop/twin/actors.py describes the output.
 
     actor.py python|kubernetes NAME ENDPOINT DEADLINE GRACE
 """

@@ -11,5 +11,5 @@ foreach name : ['measure', 'serve']
   rpc_programs += {name: executable('rpc_' + name, name + '.c', link_with: rpc_pair,
     dependencies: [rpc_dep, cmocka_dep])}
 endforeach
-test('rpc-real-clients', find_program('real_clients_test.py'), args: [rpc_programs['serve']],
+test('rpc-real-clients', python, args: [files('real_clients_test.py'), rpc_programs['serve']],
   suite: 'unit', env: harness_path, timeout: 120, is_parallel: false)

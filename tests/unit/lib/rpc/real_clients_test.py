@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Clients that others wrote against the loopback test server: grpcio, curl, h2load.
 
 usage: real_clients_test.py path/to/rpc_serve      (exit 77: a client is not installed)
@@ -15,7 +15,7 @@ from harness.waiting import PATIENCE_S
 try:
     import grpc
 except ImportError:
-    skip("python3-grpcio is not installed")
+    skip("Python's grpcio is not installed")
 need("curl", "h2load")
 
 
