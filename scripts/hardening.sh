@@ -37,7 +37,7 @@ for file; do
     *X86-64)
         needs_code objdump endbr64
         # A large frame grows by a page, and touches it.
-        grep -A1 'sub  *\$0x1000,%rsp' "$facts" | grep -qE '(orq|movq) +\$0x0,(0xff8)?\(%rsp\)' ||
+        grep -A1 'sub  *\$0x1000,%rsp' "$facts" | grep -qE '(or[bq]|movq) +\$0x0,(0xff8)?\(%rsp\)' ||
             lacks "stack-clash protection"
         ;;
     AArch64) # only frames above 64 KiB are probed here, and a file need not have one
