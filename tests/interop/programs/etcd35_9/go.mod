@@ -1,6 +1,6 @@
 module coracle/interop/etcd35_9
 
-go 1.25.0
+go 1.27
 
 require go.etcd.io/etcd/server/v3 v3.5.9
 
