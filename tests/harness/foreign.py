@@ -31,8 +31,8 @@ BUILD_TIMEOUT_S = 1800
 # What go says if the modules are out of reach. Any other failure is an error of ours.
 GO_IS_OFFLINE = ("dial tcp", "lookup ", "disabled by GOPROXY", "no such host", "i/o timeout", "requires go >=",
                  "toolchain not available")
-MAVEN_COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy"
-PROTOBUF = "3.25.5"
+MAVEN_COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy"
+PROTOBUF = "4.36.2"
 KUBERNETES = "kubernetes-server=1.34.3"
 SEAWEEDFS = "seaweedfs=4.18"
 MINIO = "minio-server=2025.01.20.14.49.07"
@@ -72,6 +72,24 @@ def require(*tools):
             raise Unavailable(tool + " is not installed")
 
 
+def require_version(name, least, tool):
+    require(tool)
+    said = subprocess.run([tool, "--version"], capture_output=True, text=True).stdout
+    found = re.search(r"\d+(\.\d+)*", said)
+    if not found or [*map(int, found[0].split("."))] < [*map(int, least.split("."))]:
+        raise Unavailable("%s %s or later is not installed" % (name, least))
+
+
+def require_node():
+    require_version("Node", "26", "node")
+    require("npm")
+
+
+def require_maven():
+    require_version("Java", "25", "java")
+    require_version("Maven", "3.10", "mvn")
+
+
 def contents(*patterns):
     """A recipe's key: the files below SOURCES that match."""
     return lambda: b"".join(path.name.encode() + path.read_bytes() for pattern in patterns
@@ -84,7 +102,7 @@ def find_go():
         if go and os.path.exists(go):
             version = subprocess.run([go, "env", "GOVERSION"], capture_output=True, text=True).stdout
             match = re.match(r"go1\.(\d+)", version)
-            if match and int(match[1]) >= 24:
+            if match and int(match[1]) >= 27:
                 return go
     return None
 
@@ -92,7 +110,7 @@ def find_go():
 def require_go():
     go = find_go()
     if not go:
-        raise Unavailable("Go 1.24 or later is not installed")
+        raise Unavailable("Go 1.27 or later is not installed")
     return go
 
 
@@ -110,22 +128,21 @@ def go_program(module, package, ordinary=False, link_flags="-s -w", compile_flag
 
 
 def build_node(folder):
-    require("node", "npm")
-    if failure_of(["node", "-e", "require('zlib').crc32('')"], folder):
-        raise Unavailable("Node 20.15 or later is not installed")
+    require_node()
     shutil.copytree(SOURCES / "node", folder, dirs_exist_ok=True)
     fetch("npm's etcd3", ["npm", "install", "--no-package-lock", "--no-audit", "--no-fund", "--ignore-scripts"], folder)
 
 
 def build_java(folder):
-    require("java", "javac", "mvn")
+    require_maven()
+    require("javac")
     fetch("jetcd", ["mvn", "-q", "-B", "-f", SOURCES / "java/pom.xml", MAVEN_COPY + "-dependencies",
                     "-DoutputDirectory=%s/lib" % folder], folder)
-    compile_with(["javac", "-cp", "lib/*", "-d", ".", SOURCES / "java/Gauntlet.java"], folder)
+    compile_with(["javac", "--release", "25", "-cp", "lib/*", "-d", ".", SOURCES / "java/Gauntlet.java"], folder)
 
 
 def build_zookeeper(folder):
-    require("java", "mvn")
+    require_maven()
     fetch("ZooKeeper", ["mvn", "-q", "-B", "-f", ROOT / "bench/zookeeper/pom.xml", MAVEN_COPY + "-dependencies",
                         "-DoutputDirectory=%s" % folder], folder)
 
@@ -133,7 +150,7 @@ def build_zookeeper(folder):
 def fetch_protoc(folder):
     """Rust's etcd-client makes its stubs when it is built. Returns what cargo's environment needs for that.
     The system's protoc may lack Google's .proto files, as it does after scripts/deps.sh."""
-    require("mvn")
+    require_maven()
     machine = {"aarch64": "aarch_64"}.get(platform.machine(), platform.machine())
     for artifact in ("protoc:%s:exe:linux-%s" % (PROTOBUF, machine), "protobuf-java:" + PROTOBUF):
         fetch("protoc", ["mvn", "-q", "-B", MAVEN_COPY, "-Dartifact=com.google.protobuf:" + artifact,
@@ -146,7 +163,7 @@ def fetch_protoc(folder):
 
 
 def build_rust(folder):
-    require("cargo")
+    require_version("Cargo", "1.100", "cargo")
     with tempfile.TemporaryDirectory(dir=folder) as work:
         protoc = fetch_protoc(Path(work))
         fetch("etcd-client", ["cargo", "fetch", "--locked"], SOURCES / "rust")
@@ -183,7 +200,7 @@ def python_packages(*packages):
 def node_packages(*packages):
     """A folder for NODE_PATH, with the programs in .bin/."""
     def build(folder):
-        require("node", "npm")
+        require_node()
         fetch(packages[0], ["npm", "install", "--prefix", folder, "--engine-strict", "--no-audit", "--no-fund",
                             "--ignore-scripts", *packages], folder)
     return Recipe(build, "node_modules", " ".join(packages).encode, False)
@@ -278,7 +295,7 @@ RECIPES = {
     "seaweedfs": conda_programs(SEAWEEDFS, "weed"),
     "minio": conda_programs(MINIO, "minio"),
     "ceph": debian_services("radosgw", "ceph-mon", "ceph-osd"),
-    "eslint": node_packages("eslint@9.39.1", "@eslint/js@9.39.1", "globals@17.14.0"),
+    "eslint": node_packages("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0"),
     "patroni-4.1.1": python_packages("patroni[etcd3,psycopg2-binary]==4.1.1"),
     "ansible": python_packages("ansible-core==2.19.15", "ansible-lint==26.11.0"),
     "host-services": debian_services("openssh-server", "sudo", "ufw", "firewalld"),
