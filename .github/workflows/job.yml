@@ -31,11 +31,11 @@ jobs:
         - /dev:/dev # shows new loop devices
         - /lib/modules:/lib/modules:ro
     steps:
-      - name: Install git and the tools of Java's client, and load the filesystems
+      - name: Install git, and load the filesystems
         run: |
           apt-get update
           apt-get upgrade -y # a static build refuses a library with a pending update
-          apt-get install -y --no-install-recommends bzip2 ca-certificates curl default-jdk-headless git kmod maven zstd
+          apt-get install -y --no-install-recommends bzip2 ca-certificates curl git kmod zstd
           modprobe -a btrfs xfs
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
@@ -44,14 +44,27 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:
-          go-version: stable
+          go-version: "1.27"
           cache-dependency-path: "**/go.sum"
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
+      - uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - uses: mamba-org/setup-micromamba@v2
-      - uses: dtolnay/rust-toolchain@stable
+      - name: Install Python # actions/setup-python has no builds for Debian
+        run: |
+          micromamba create -qy -p /opt/python --override-channels -c conda-forge "python=$(cat .python-version)" pip
+          ln -s /opt/python/bin/python3 "/opt/python/bin/python$(cat .python-version)" /usr/local/bin
+      - uses: dtolnay/rust-toolchain@master
         if: inputs.rust
+        with:
+          toolchain: "1.100"
       - uses: actions/cache/restore@v4
         id: kept
         if: inputs.keep
