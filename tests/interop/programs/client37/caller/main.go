@@ -64,11 +64,9 @@ func callUntil(end <-chan struct{}, client *clientv3.Client, kinds []string, per
 		}
 		c := &call{kind: kinds[len(calls)%len(kinds)]}
 		calls = append(calls, c)
-		running.Add(1)
-		go func() {
-			defer running.Done()
+		running.Go(func() {
 			c.run(client)
-		}()
+		})
 	}
 }
 

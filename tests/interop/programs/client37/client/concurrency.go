@@ -16,10 +16,8 @@ import (
 func together(n int, fn func(i int)) {
 	var group sync.WaitGroup
 	var failed atomic.Pointer[failure]
-	for i := 0; i < n; i++ {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+	for i := range n {
+		group.Go(func() {
 			defer func() {
 				if r := recover(); r != nil {
 					f, mine := r.(failure)
@@ -30,7 +28,7 @@ func together(n int, fn func(i int)) {
 				}
 			}()
 			fn(i)
-		}()
+		})
 	}
 	group.Wait()
 	if f := failed.Load(); f != nil {
@@ -82,14 +80,14 @@ func stm(s *setting) {
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
 	name := func(i int) string { return fmt.Sprintf("stm/%02d", i%accounts) }
-	for i := 0; i < accounts; i++ {
+	for i := range accounts {
 		_, err := c.Put(ctx, name(i), strconv.Itoa(all))
 		must(err, "put")
 	}
 	levels := []concurrency.Isolation{concurrency.SerializableSnapshot, concurrency.Serializable,
 		concurrency.RepeatableReads}
 	together(s.clients, func(i int) {
-		for turn := 0; turn < 5; turn++ {
+		for turn := range 5 {
 			from, to := name(i+turn), name(i*7+turn*3+1)
 			if from == to {
 				continue

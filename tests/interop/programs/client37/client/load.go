@@ -20,17 +20,15 @@ func each(goroutines int, long time.Duration, call func(n, i int) error) int64 {
 	var count atomic.Int64
 	var all sync.WaitGroup
 	end := time.Now().Add(long)
-	for n := 0; n < goroutines; n++ {
-		all.Add(1)
-		go func() {
-			defer all.Done()
+	for n := range goroutines {
+		all.Go(func() {
 			for i := 0; time.Now().Before(end) && first.Load() == nil; i++ {
 				if err := call(n, i); err != nil {
 					first.CompareAndSwap(nil, fmt.Sprintf("call %d of %d: %v", i, n, err))
 				}
 				count.Add(1)
 			}
-		}()
+		})
 	}
 	all.Wait()
 	if text := first.Load(); text != nil {
@@ -77,15 +75,13 @@ func atOnce(n int, what string, call func(ctx context.Context, i int) error) {
 	var all sync.WaitGroup
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
 	defer cancel()
-	for i := 0; i < n; i++ {
-		all.Add(1)
-		go func() {
-			defer all.Done()
+	for i := range n {
+		all.Go(func() {
 			if err := call(ctx, i); err != nil {
 				first.CompareAndSwap(nil, err.Error())
 				failed.Add(1)
 			}
-		}()
+		})
 	}
 	all.Wait()
 	if failed.Load() > 0 {

@@ -185,11 +185,9 @@ func (g *gauntlet) busy() {
 func together(count int, do func(i int)) {
 	var group sync.WaitGroup
 	for i := range count {
-		group.Add(1)
-		go func() {
-			defer group.Done()
+		group.Go(func() {
 			do(i)
-		}()
+		})
 	}
 	group.Wait()
 }

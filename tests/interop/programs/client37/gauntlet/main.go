@@ -80,11 +80,9 @@ func main() {
 	g.watchAll(client)
 	var load sync.WaitGroup
 	for _, part := range parts {
-		load.Add(1)
-		go func() {
-			defer load.Done()
+		load.Go(func() {
 			part()
-		}()
+		})
 	}
 	load.Wait()
 	g.put(client, g.name+"/end", []byte("the end"), patience)

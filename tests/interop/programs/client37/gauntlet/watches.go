@@ -89,24 +89,20 @@ func (g *gauntlet) watchUntilEnd(client *clientv3.Client, prefix string, random 
 	options, prev := randomOptions(random)
 	w := g.newWatcher(1, prefix, clientv3.GetPrefixRangeEnd(prefix), prev)
 	options = append(options, clientv3.WithPrefix(), clientv3.WithRev(1))
-	g.watches.Add(1)
-	go func() {
-		defer g.watches.Done()
+	g.watches.Go(func() {
 		ctx, cancel := g.untilEnd()
 		defer cancel()
 		w.follow(ctx, client.Watch(ctx, prefix, options...), prefix+"end")
-	}()
+	})
 }
 
 // watchAll: a watcher of everything, and two that read so slowly that the server has to wait.
 func (g *gauntlet) watchAll(client *clientv3.Client) {
 	g.watchUntilEnd(client, g.name+"/", g.random(300))
 	for i := range 2 {
-		g.watches.Add(1)
-		go func() {
-			defer g.watches.Done()
+		g.watches.Go(func() {
 			g.slowWatch(g.random(310+i), i == 0)
-		}()
+		})
 	}
 }
 
@@ -197,7 +193,7 @@ func (g *gauntlet) fragments() {
 				}
 			}
 		}()
-		for made := 0; made < 50; made++ {
+		for range 50 {
 			brief, cancel := context.WithCancel(ctx)
 			client.Watch(brief, g.name+"/nothing", clientv3.WithCreatedNotify())
 			cancel()
