@@ -2,6 +2,9 @@ module coracle/interop/etcd35_1
 
 go 1.27
 
+// The runtime's defaults as that release of etcd has them, such as in parsing URLs.
+godebug default=go1.25
+
 require go.etcd.io/etcd/server/v3 v3.5.1
 
 require (
