@@ -46,6 +46,8 @@ build_release() {
 
 build_static() {
     scripts/deps.sh --static
+    # The programs hold the compiler's libgcc. Only Debian's has a licence file and updates that we can follow.
+    PATH=/usr/bin:$PATH
     set -- build-static
     if [ -n "$cross" ]; then
         scripts/deps.sh --arm64
