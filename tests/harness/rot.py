@@ -39,11 +39,20 @@ def hold_cleaning(member):
     member.environment[HOLD_CLEANING] = "1"
 
 
+def wait_written(member, revision):
+    """Until that put is in the store's files. A stop leaves a checkpoint only if the last change is there."""
+    def is_written():
+        with contextlib.suppress(AssertionError, FileNotFoundError):
+            return value_at(member, revision)
+    wait_for(is_written, "revision %d is in the store's files" % revision)
+
+
 def settle(client, members, megabytes=14):
     """Writes until the members read all earlier changes from sealed files, and no longer from memory."""
     for _ in range(megabytes):
-        client.put(b"~filler", bytes(1000000))
+        revision = client.put(b"~filler", bytes(1000000)).header.revision
     for member in members:
+        wait_written(member, revision)
         wait_for(lambda member=member: len(store_files(member, "*.row")) >= 3, "three segments are sealed")
 
 

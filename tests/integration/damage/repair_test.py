@@ -135,7 +135,7 @@ def a_write_needs_the_damaged_value():
         other = next(member for member in cluster.members if member is not sick)
         revision = put(other, b"k", VALUE)
         wait_same(cluster.members)
-        put(other, b"large", bytes(1200000))
+        rot.wait_written(sick, put(other, b"large", bytes(1200000)))
         sick.stop()  # it reads from its files after a start, and replays only what follows its checkpoint
         sick.start().wait_healthy()
         with repairing(sick):
@@ -364,8 +364,9 @@ def the_others_are_no_majority():
         away, sick, sound = cluster.members
         revision = put(sick, b"k", VALUE)
         for _ in range(6):  # a start reads all of the newest segment
-            put(sick, b"large", bytes(1000000))
+            last = put(sick, b"large", bytes(1000000))
         wait_same(cluster.members)
+        rot.wait_written(sick, last)
         away.stop()
         sick.stop()  # with a checkpoint, so that no start needs the value
         sick.start().wait_healthy()
