@@ -19,7 +19,7 @@ def strip(message):
             value.ClearField("member_id")
             value.ClearField("raft_term")
         elif field.type == field.TYPE_MESSAGE:
-            for one in value if field.label == field.LABEL_REPEATED else [value]:
+            for one in value if field.is_repeated else [value]:
                 strip(one)
 
 

@@ -52,7 +52,7 @@ class Requests:
 
     def set_field(self, message, field, depth):
         place = getattr(message, field.name)
-        if field.label == field.LABEL_REPEATED:
+        if field.is_repeated:
             for _ in range(self.random.randint(1, 2)):
                 if field.message_type:
                     self.fill(place.add(), depth + 1)

@@ -119,7 +119,7 @@ def drop_reversed_ends(message):
         if field.name == "range_end" and b"\0" < value < message.key:
             message.ClearField("range_end")
         elif field.message_type:
-            for inner in value if field.label == field.LABEL_REPEATED else [value]:
+            for inner in value if field.is_repeated else [value]:
                 drop_reversed_ends(inner)
 
 
