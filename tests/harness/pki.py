@@ -5,6 +5,7 @@ import ipaddress
 import itertools
 import os
 import shutil
+import ssl
 import tempfile
 
 from cryptography import x509
@@ -32,7 +33,7 @@ def file_of(content):
 
 
 def day(offset):
-    return datetime.datetime.utcnow().replace(microsecond=0) + datetime.timedelta(days=offset)
+    return datetime.datetime.now(datetime.UTC).replace(microsecond=0, tzinfo=None) + datetime.timedelta(days=offset)
 
 
 def host_entry(host):
@@ -68,6 +69,12 @@ class Cert:
         self.key_pem = self.key.private_bytes(
             Encoding.PEM, PrivateFormat.PKCS8 if modern else PrivateFormat.TraditionalOpenSSL, NoEncryption())
         self.file, self.key_file = file_of(self.chain or self.pem), file_of(self.key_pem)
+
+    def client_context(self):
+        """Trusts this authority. Python's default context would insist that certificates name their issuer's key."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(cadata=self.pem.decode())
+        return context
 
     def crl(self, *revoked, encoding=Encoding.DER):
         builder = x509.CertificateRevocationListBuilder(self.subject, day(-1), day(1))

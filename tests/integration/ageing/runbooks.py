@@ -12,7 +12,7 @@ WARNING_S = 30 * DAY_S
 
 
 def end_of(path):
-    return calendar.timegm(x509.load_pem_x509_certificate(path.read_bytes()).not_valid_after.timetuple())
+    return calendar.timegm(x509.load_pem_x509_certificate(path.read_bytes()).not_valid_after_utc.timetuple())
 
 
 class Operator:

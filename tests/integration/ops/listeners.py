@@ -2,7 +2,6 @@
 import contextlib
 import http.client
 import os
-import ssl
 
 from harness.cluster import free_ports
 from harness.pki import Cert, write
@@ -20,7 +19,7 @@ def certificate(folder, name, days=365):
 def visit(url, days):
     """Connects with a client's certificate that has so many days left."""
     cert = Cert("app", AUTHORITY, days=(-365, days))
-    context = ssl.create_default_context(cafile=AUTHORITY.file)
+    context = AUTHORITY.client_context()
     context.load_cert_chain(cert.file, cert.key_file)
     with contextlib.closing(http.client.HTTPSConnection(url.removeprefix("https://"), context=context)) as connection:
         connection.request("GET", "/version")

@@ -10,7 +10,6 @@ import re
 import select
 import signal
 import socketserver
-import ssl
 import sys
 import threading
 from pathlib import Path
@@ -200,7 +199,7 @@ def check_users(page, client):
 def with_certificate(url, name):
     """Yields a plain address, whose connections go on to the URL with this user's certificate. A headless Chromium
     takes a certificate only from the machine's own settings."""
-    context, cert = ssl.create_default_context(cadata=AUTHORITY.pem.decode()), Cert(name, AUTHORITY)
+    context, cert = AUTHORITY.client_context(), Cert(name, AUTHORITY)
     context.load_cert_chain(cert.file, cert.key_file)
     host, port = url.removeprefix("https://").split(":")
 

@@ -7,7 +7,6 @@ import contextlib
 import http.client
 import random
 import re
-import ssl
 import sys
 from base64 import b64decode
 
@@ -179,7 +178,7 @@ def status_of(answer):
 
 
 def by_certificate(url, name):
-    context = ssl.create_default_context(cadata=AUTHORITY.pem.decode())
+    context = AUTHORITY.client_context()
     cert = Cert(name, AUTHORITY)
     context.load_cert_chain(cert.file, cert.key_file)
     return lambda: http.client.HTTPSConnection(url.removeprefix("https://"), context=context, timeout=PATIENCE_S)

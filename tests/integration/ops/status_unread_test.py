@@ -3,7 +3,6 @@
 
     status_unread_test.py BUILD
 """
-import ssl
 
 from harness import http2
 from harness.client import Client, post, rpc
@@ -19,7 +18,7 @@ REQUESTS = 300
 
 
 def check_unread(member, url, path):
-    context = ssl.create_default_context(cadata=AUTHORITY.pem.decode())
+    context = AUTHORITY.client_context()
     context.set_alpn_protocols(["h2"])
     head = http2.header_block([(":method", "GET"), (":scheme", "https"), (":path", path), (":authority", "member")])
     before = member.memory_kib("VmHWM")

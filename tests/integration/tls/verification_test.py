@@ -24,7 +24,7 @@ def grpc_works(address, cert):
             return False
 
 
-def check(server, cert, alert=None, logged=None, listeners=EVERYWHERE):
+def check(server, cert, alert=None, logged=None, listeners=EVERYWHERE, suits_grpcio=True):
     """The certificate must be let in, or refused with that alert and that line in the log."""
     for listener in listeners:
         address, path = server.at[listener], PATHS[listener]
@@ -38,7 +38,7 @@ def check(server, cert, alert=None, logged=None, listeners=EVERYWHERE):
         done = run("curl", "-s", "--http2", "-w", "|%{http_code} %{http_version}", *identity(cert),
                    "https://" + address + path)
         has(done.stdout, "|000" if alert else "|200 1.1" if listener == "peer" else "|200 2")
-        if listener == "client":
+        if listener == "client" and suits_grpcio:
             assert grpc_works(address, cert) == (not alert)
 
 
@@ -49,9 +49,10 @@ def chains():
     encipher_only = x509.KeyUsage(False, False, True, *[False] * 6)
     with Server(EVERYWHERE, client_crl_file=crl, peer_crl_file=crl,
                 **both_sides(trusted_ca_file=CA.file, **pair())) as server:
-        for good in (USER, Cert("below", middle), Cert("any", CA, usage=[pki.ANY]),
-                     Cert("bits", CA, usage=[pki.CLIENT], more=encipher_only)):
+        for good in USER, Cert("below", middle), Cert("any", CA, usage=[pki.ANY]):
             check(server, good)
+        # grpcio does not load a certificate whose key may not sign.
+        check(server, Cert("bits", CA, usage=[pki.CLIENT], more=encipher_only), suits_grpcio=False)
         for cert, alert, logged in (
                 (None, "CERTIFICATE_REQUIRED", "tls: client didn't provide a certificate"),
                 (expired, "CERTIFICATE_EXPIRED", "is after " + expired.end),

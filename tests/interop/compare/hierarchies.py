@@ -115,7 +115,7 @@ class HugeKey:
 
 
 def moment(days):
-    return tlv(23, (datetime.datetime.utcnow() + datetime.timedelta(days=days)).strftime("%y%m%d%H%M%SZ").encode())
+    return tlv(23, (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days)).strftime("%y%m%d%H%M%SZ").encode())
 
 
 @dataclasses.dataclass(eq=False)

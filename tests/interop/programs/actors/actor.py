@@ -7,7 +7,6 @@ import contextlib
 import itertools
 import json
 import select
-import ssl
 import subprocess
 import sys
 import threading
@@ -41,7 +40,7 @@ def kubernetes_calls(endpoint, deadline_s):
         "--service-account-key-file=" + own.key_file, "--service-account-signing-key-file=" + own.key_file,
         "--token-auth-file=" + pki.file_of(b"token,admin,1,system:masters\n")], stdout=sys.stderr)
     atexit.register(server.kill)
-    context = ssl.create_default_context(cafile=authority.file)
+    context = authority.client_context()
 
     def call(path, body=None):
         request = urllib.request.Request("https://127.0.0.1:6443/api/v1/namespaces/default" + path, body,
