@@ -297,7 +297,7 @@ RECIPES = {
     "ceph": debian_services("radosgw", "ceph-mon", "ceph-osd"),
     "eslint": node_packages("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0"),
     "patroni-4.1.1": python_packages("patroni[etcd3,psycopg2-binary]==4.1.1"),
-    "ansible": python_packages("ansible-core==2.22.1", "ansible-lint==27.1.0"),
+    "ansible": python_packages("ansible-core==2.22.1", "ansible-lint==27.1.0")._replace(ordinary=True),
     "host-services": debian_services("openssh-server", "sudo", "ufw", "firewalld"),
     "kubelet": conda_programs(KUBERNETES.replace("server", "node"), "kubelet", "kube-proxy"),
     "kubectl": conda_programs(KUBERNETES.replace("server", "client"), "kubectl"),

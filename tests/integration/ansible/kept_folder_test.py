@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
+from harness import foreign
 from harness.packages import ROOT
 from harness.programs import run
 
@@ -173,6 +174,7 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as home:
         for archive in build_collection(home), ROOT / "tests/data/ansible-1/home.tar.xz":
             run("tar", "-xf", archive, "-C", home)
+        sys.path.append(foreign.program("ansible"))
         os.environ.update(HOME=home, PATH="%s/src/cmd:%s" % (Path(sys.argv[1]).resolve(), os.environ["PATH"]))
         os.chdir(home)
         sys.path.insert(0, home)
