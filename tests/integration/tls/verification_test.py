@@ -166,7 +166,7 @@ def allowed_hosts():
     allowed = "a.test,127.0.0.9"
     with Server(EVERYWHERE, client_cert_allowed_hostname=allowed, peer_cert_allowed_hostname=allowed,
                 **both_sides(trusted_ca_file=CA.file, **pair())) as server:
-        for host in ("A.test", "*.test", "127.0.0.9"):
+        for host in ("A.test", "*.test", "127.0.0.9", "::ffff:127.0.0.9"):
             check(server, Cert("x", CA, [host, "127.0.0.1"]))
         for hosts in ([], ["b.test", "a*.test", "*.a.test", "*", "a.test\0.b", x509.DNSName("127.0.0.9"), "127.0.0.1"]):
             check(server, Cert("a.test", CA, hosts), "BAD_CERTIFICATE", "none of the hosts")

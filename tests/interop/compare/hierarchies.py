@@ -157,7 +157,7 @@ DIALLED = ["m1.etcd.test", "M1.etcd.TEST", "m1.etcd.test.", "etcd.test", "a.m1.e
            "-m.etcd.test", "m+1.etcd.test", "10.1.2.3", "::ffff:10.1.2.3", "fd00::1", "[fd00::1]"]
 OTHER_NAMES = ["dns:m1.etcd.test", "dns:M1.ETCD.test", "dns:m1.etcd.test.", "dns:*.etcd.test", "dns:*.test", "dns:*",
                "dns:m*.etcd.test", "dns:etcd.test", "dns:m+1.etcd.test", "dns:localhost", "dns:10.1.2.3", "dns:a..etcd.test",
-               "dns:zwölf.etcd.test", "dns:xetcd.test", "ip:10.1.2.3", "ip:127.0.0.1", "ip:::ffff:10.1.2.3", "ip:fd00::1",
+               "dns:zwölf.etcd.test", "dns:xetcd.test", "ip:10.1.2.3", "ip:127.0.0.1", "ip:64:ff9b::10.1.2.3", "ip:fd00::1",
                "mail:ops@etcd.test", "mail:ops@m1.etcd.test", "mail:ops", "uri:spiffe://etcd.test/m1",
                "uri:https://u@m1.etcd.test:2379/x", "uri:urn:etcd:m1", "uri:https://10.1.2.3", "uri:https://etcd.test./",
                "dir:m1"]

@@ -118,13 +118,13 @@ def renews(member, kind):
     yield list(iter(stream.line, "end"))
 
 
-def stories(member):
+def stories(member, expecting):
     post(member, "lease/grant", ID=7, TTL=600)
-    for kind in (Expect, Close, Http2):
+    for kind in (expecting, Close, Http2):
         yield from watches(member, kind)
         yield from renews(member, kind)
     _, token = enable_users(member)
-    for kind in (Expect, Http2):
+    for kind in (expecting, Http2):
         for headers in ([], [("authorization", token)]):
             stream = kind(member, headers=headers)
             stream.send((json.dumps(create("closed")) + json.dumps(create("open"))).encode())
@@ -134,7 +134,9 @@ def stories(member):
 def same_as_etcd(program):
     options = {"flags": ["--bcrypt-cost=4", NO_CLIENT_CERTIFICATES], "tls": FOLDER}
     with Cluster(foreign.etcd("3.7"), **options) as theirs, Cluster(program, **options) as ours:
-        for step, (a, b) in enumerate(zip(stories(theirs.members[0]), stories(ours.members[0]), strict=True)):
+        # Built with Go 1.27, etcd waits for the end of a body that was sent with Expect.
+        both = zip(stories(theirs.members[0], Close), stories(ours.members[0], Expect), strict=True)
+        for step, (a, b) in enumerate(both):
             assert a == b, "step %d\n  theirs %.900s\n  ours   %.900s" % (step, a, b)
 
 
