@@ -20,6 +20,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import urllib.request
 from pathlib import Path
 
 from harness.cluster import Cluster, Member
@@ -150,6 +151,7 @@ def main():
     parser.add_argument("--root")
     parser.add_argument("--unit", type=argparse.FileType())
     options = parser.parse_args()
+    urllib.request.install_opener(urllib.request.build_opener())  # Python's own OpenSSL may need getrandom
     if options.unit:
         come_under(options.unit.read())
     else:
