@@ -145,8 +145,8 @@ static void print_counts(const struct revert *self)
                      ? "%" PRIu64 " created, %" PRIu64 " updated, %" PRIu64 " deleted"
                      : "%" PRIu64 " to create, %" PRIu64 " to update, %" PRIu64 " to delete",
                  counts[KEY_CREATE], counts[KEY_UPDATE], counts[KEY_DELETE]);
-    for (enum key_action action = 0; action < KEY_ACTION_COUNT; action++) {
-        if (key_action_writes(action) || !counts[action])
+    for (enum key_action action = KEY_CHANGED; action <= KEY_TOO_LARGE; action++) {
+        if (!counts[action])
             continue;
         (void)printf("%s%" PRIu64 " %s", before, counts[action], words[action].done);
         before = ", ";
