@@ -75,7 +75,7 @@ static void timers_fire_when_their_time_has_come(void **state)
     unsigned fired = 0;
     for (unsigned i = 0; i < 3; i++)
         io_timer_init(&timers[i], count_up, &fired);
-    uint64_t from_ms = clock_mono_ms();
+    uint64_t from_ms = io_loop_now_ms(loop); /* timers count from the start of the pass */
     io_loop_timer_after(loop, &timers[0], 20);
     io_loop_timer_after(loop, &timers[1], 40);
     io_loop_timer_after(loop, &timers[2], 30);
