@@ -2,7 +2,6 @@ cmocka_dep = declare_dependency(dependencies: cmocka_dep,
   link_whole: static_library('one_case', 'harness/one_case.c', dependencies: cmocka_dep))
 subdir('harness')
 python = find_program('../scripts/python')
-harness_path = {'PYTHONPATH': meson.current_source_dir()}
 
 subdir('doubles')
 subdir('unit')
@@ -57,7 +56,7 @@ foreach kind : ['integration', 'interop']
     endforeach
     test(row[0], python, args: row[2],
       suite: [kind, tier] + topics + options.get('build', []) + (options.get('patch', false) ? ['patch'] : []) + room,
-      env: harness_path + fronts + options.get('env', {}),
+      env: fronts + options.get('env', {}),
       timeout: options.get('timeout', tier in ['release', 'search'] ? 450 : 240),
       is_parallel: not alone, priority: alone ? -1 : 0,
       depends: process_test_needs + options.get('depends', []))

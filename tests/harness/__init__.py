@@ -1,4 +1,4 @@
-"""What the tests that start processes share. Meson puts tests/ on PYTHONPATH.
+"""What the tests that start processes share. scripts/python puts tests/ on PYTHONPATH.
 
     verdict       how a test ends: skips, and faults that fail it without an assertion
     cluster       members on loopback, their logs, and how they may end

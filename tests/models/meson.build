@@ -8,6 +8,6 @@ foreach row : [
   ['mistakes', 'ordinary', 'mistakes'],
   ['wide', 'search', 'search'],
 ]
-  test('models-' + row[0], python, args: [files('check.py'), row[2]], env: harness_path,
+  test('models-' + row[0], python, args: [files('check.py'), row[2]],
     suite: ['models', row[1]] + model_topics, timeout: row[1] == 'search' ? 2700 : 300)
 endforeach

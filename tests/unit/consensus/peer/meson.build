@@ -8,4 +8,4 @@ test('peer-idle', executable('peer_idle_test', 'idle_test.c', link_args: '-Wl,--
   dependencies: [peer_dep, cmocka_dep]), suite: 'unit')
 peer_follower = executable('peer_follower', 'follower.c', dependencies: [peer_dep])
 test('peer-real-etcd', python, args: [files('real_etcd_test.py'), peer_follower], suite: 'unit',
-  env: harness_path, timeout: 120, is_parallel: false)
+  timeout: 120, is_parallel: false)

@@ -12,4 +12,4 @@ foreach name : ['measure', 'serve']
     dependencies: [rpc_dep, cmocka_dep])}
 endforeach
 test('rpc-real-clients', python, args: [files('real_clients_test.py'), rpc_programs['serve']],
-  suite: 'unit', env: harness_path, timeout: 120, is_parallel: false)
+  suite: 'unit', timeout: 120, is_parallel: false)
