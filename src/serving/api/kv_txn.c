@@ -11,8 +11,6 @@
 #include "wire/numbers.h"
 #include "wire/txn.h"
 
-/* Fields of ResponseOp's oneof. */
-
 /* One response of the tree. `size` excludes the response's own tag and length. */
 struct txn_part {
     const struct state_op *op;
@@ -301,7 +299,8 @@ static void read_after_barrier(struct request *request, const struct replica_rep
  * did not propose an entry drops its ranges first. It would so apply a transaction that we refuse
  * for its old auth revision. Without a comparison the failure branch never runs, so it gets one of
  * the nested changes, which etcd does check. That is done in every cluster, because a member that
- * has been down since this one started may run etcd. */
+ * has been down since this one started may run etcd. But if all members are known to be ours, the
+ * added key must not make the transaction too large. */
 static void make_etcd_check_author(struct request *request)
 {
     Etcdserverpb__TxnRequest txn =
@@ -316,7 +315,11 @@ static void make_etcd_check_author(struct request *request)
     }
     txn.failure = &failure;
     txn.n_failure = 1;
-    request->raw = wire_encode_arena(&txn.base, &request->arena);
+    struct bytes checked = wire_encode_arena(&txn.base, &request->arena);
+    if (!request->access.caller.is_beside_etcd &&
+        !propose_fits(request, ENTRY_FIELD_TXN, checked.len))
+        return;
+    request->raw = checked;
     request->canonical = true;
 }
 

@@ -20,6 +20,13 @@ static struct auth_caller author_of(const struct request *request)
     return caller.revision && utf8_valid(caller.name) ? caller : (struct auth_caller){0};
 }
 
+bool propose_fits(const struct request *request, unsigned field, size_t body_bytes)
+{
+    const struct auth_caller author = author_of(request);
+    return state_request_size(field, body_bytes, UINT64_MAX, author.name, author.revision) <=
+           request->front->config.max_request_bytes;
+}
+
 static void take_result(struct request *request, const struct replica_reply *reply);
 
 static void propose(struct request *request, unsigned field, struct bytes body)

@@ -11,3 +11,5 @@ void propose_body(struct request *request, unsigned field, struct bytes body,
                   request_reply_fn *on_reply);
 /* The same with the request's own message as the body. */
 void propose_request(struct request *request, unsigned field, request_reply_fn *on_reply);
+/* Whether such an entry stays within --max-request-bytes, whatever ID it gets. */
+bool propose_fits(const struct request *request, unsigned field, size_t body_bytes);

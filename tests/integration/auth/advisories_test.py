@@ -43,6 +43,18 @@ def transactions(root, user):
     expect(root.get("secret"), b"hidden")
 
 
+def largest_nested_write(root, user):
+    """The member repeats a nested key in the entry, so that an old etcd checks the author. Without etcd, that must not
+    lower the limit on size."""
+    def error(value_bytes):
+        put = field(PUT_OP, message("own/" + "k" * 2000, "v" * value_bytes))
+        return user.error("KV/Txn", None, field(TXN_OP, message(None, put)))
+
+    room = 1572864 - 2000  # --max-request-bytes
+    expect(error(room - 100), None)
+    expect(error(room), "etcdserver: request is too large")
+
+
 def calls_without_credentials(root, user):
     """CVE-2026-33413."""
     for call in [("Cluster/MemberList",), ("Maintenance/Alarm",), ("Lease/LeaseGrant", 60),
@@ -128,7 +140,7 @@ def main(etcd):
         root.must("KV/Put", "secret", "hidden")
         root.add_user("user", (READWRITE, "own/", "own0"), (READ, "news"), (WRITE, "inbox"))
         for test in (transactions, calls_without_credentials, open_ended_watch, keys_of_leases, short_passwords,
-                     passwords_are_not_kept):
+                     passwords_are_not_kept, largest_nested_write):
             test(root, root.log_in("user"))
     jwt_without_claims(etcd)
 
