@@ -41,6 +41,7 @@ struct work {
 struct password_job {
     struct work work;
     struct login_digest digest; /* of a check whose turn has come, if has_digest */
+    bool uses_cache;
     bool has_digest;
     bool ran_bcrypt;
     struct password_pool *pool;
@@ -203,7 +204,7 @@ static struct password_job *next_job(struct password_pool *self)
     for (struct password_job *job; (job = pop_job(self)); job_finish(job, OK)) {
         const struct work *work = &job->work;
         job->has_digest =
-            work->check &&
+            job->uses_cache &&
             login_cache_digest(&self->logins, &work->hash,
                                bytes_of(work->password, work->password_len), &job->digest);
         if (!job->has_digest || !login_cache_has(&self->logins, &job->digest, clock_mono_ms()))
@@ -444,6 +445,7 @@ struct password_job *password_pool_check(struct password_pool *self,
 {
     struct password_job *job = job_new(request);
     job->work.check = true;
+    job->uses_cache = !request->skips_cache;
     if (request->hash.len == PASSWORD_HASH_BYTES) /* otherwise the empty hash matches nothing */
         memcpy(job->work.hash.text, request->hash.data, PASSWORD_HASH_BYTES);
     post(self, request->caller, job);

@@ -30,6 +30,7 @@ struct password_job;
 struct password_request {
     struct bytes password;
     struct bytes hash; /* password_pool_check only: the stored hash */
+    bool skips_cache;  /* password_pool_check only: rule 8 does not hold */
     unsigned cost;     /* password_pool_hash only */
     uint64_t caller;   /* see password_pool_caller */
     struct io_loop *loop;

@@ -1,9 +1,13 @@
 #include "api/password_wait.h"
 
+#include "auth/auth_tokens.h"
 #include "base/check.h"
 
 /* Roughly. It lets `etcdctl top` find a client whose logins are costly. */
 #define BCRYPT_ROUND_NS UINT64_C(60000)
+/* Each login leaves a simple token in every member's memory, and only bcrypt limits how fast a
+ * client can log in. So the cache of logins rests while there are this many tokens, about 4 MiB. */
+#define CACHE_TOKENS_MAX 32768
 
 static void cancel(struct request_wait *base)
 {
@@ -63,5 +67,6 @@ void password_wait_check(struct password_wait *self, struct request *request, st
 {
     struct password_request job = begin(self, request, password, then);
     job.hash = hash;
+    job.skips_cache = auth_token_count(&front_view(request->front)->auth) >= CACHE_TOKENS_MAX;
     self->job = password_pool_check(request->front->config.identity.passwords, &job);
 }

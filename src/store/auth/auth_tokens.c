@@ -3,6 +3,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/number.h"
+#include "index/index.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -119,6 +120,11 @@ err auth_token_use(const struct auth_view *view, struct bytes text, uint64_t now
         atomic_store_explicit(&token->used_ms, now_ms, memory_order_relaxed);
     *ret_user = bytes_of(token->user, token->user_len);
     return OK;
+}
+
+uint64_t auth_token_count(const struct auth_view *view)
+{
+    return mvcc_root_live(view->tokens);
 }
 
 bool auth_token_is_ahead(struct bytes text, uint64_t applied_index)

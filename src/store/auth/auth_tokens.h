@@ -37,5 +37,7 @@ bool auth_tokens_sweep(struct auth_tokens *self, uint64_t now_ms);
  * user's password was last set or before authentication was last disabled. */
 MUST err auth_token_use(const struct auth_view *view, struct bytes text, uint64_t now_ms,
                         struct bytes *ret_user);
+/* How many tokens the member holds, also void ones that have not expired. */
+uint64_t auth_token_count(const struct auth_view *view);
 /* Whether the token may come from an entry that this member has yet to apply. */
 bool auth_token_is_ahead(struct bytes text, uint64_t applied_index);

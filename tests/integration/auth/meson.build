@@ -4,6 +4,7 @@ process_tests += [
   ['auth-certificates', 'ordinary', [files('certificates_test.py'), etcd_exe]],
   ['auth-revocation', 'essential', [files('revocation_test.py'), etcd_exe]],
   ['auth-overtaken', 'ordinary', [files('overtaken_test.py'), etcd_exe, disk_fault]],
+  ['auth-flood', 'ordinary', [files('flood_test.py'), etcd_exe, bench_exe]],
   ['auth-starting', 'ordinary', [files('starting_test.py'), etcd_exe]],
   ['auth-repair', 'ordinary', [files('repair_test.py'), etcd_exe, etcdutl_exe], {'fronts': 0}],
 ]
