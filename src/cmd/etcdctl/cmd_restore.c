@@ -484,5 +484,12 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
                       ", so revisions will be given out twice. To avoid that, restore all hosts "
                       "again with --bump-revision %" PRIu64 ".\n",
                       replaced.revision, replaced.sufficient_bump);
+    else if (replaced.is_unreadable)
+        (void)fputs(
+            "Warning: the replaced data cannot be read, so the bump was not checked against its "
+            "revision. If the cluster was restored or forced after this snapshot, revisions may be "
+            "given out twice. Follow the advice of a host with intact data, or restore all hosts "
+            "again with a new token and a larger --bump-revision.\n",
+            stderr);
     return CTL_OK;
 }

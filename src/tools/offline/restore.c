@@ -182,8 +182,8 @@ static err check_snapshot(struct restoring *self)
     return snapshot_file_verify(&self->file, self->arena, self->ret_reason);
 }
 
-/* 0: there is no data, or it is damaged. etcd may have run there, also on an exported store. */
-static int64_t replaced_revision(const struct restoring *self)
+/* etcd may have run there, also on an exported store. But beside a store, snap/db may be stale. */
+static struct restore_replaced read_replaced(const struct restoring *self)
 {
     AUTO(snapshot_file_close) struct snapshot_file db = {0};
     struct arena *arena = self->arena;
@@ -192,14 +192,16 @@ static int64_t replaced_revision(const struct restoring *self)
     const char *unused;
     options.data_dir = set_aside_last_used(&self->aside, &options.wal_dir);
     if (!options.data_dir)
-        return 0;
+        return (struct restore_replaced){0};
     int64_t ours = salvage_revision(&options, arena);
     options.replays_log = false;
     ours = ours ?: salvage_revision(&options, arena);
     const char *path = arena_printf(arena, "%s/snap/db", options.data_dir);
-    if (err_ok(snapshot_file_glance(&db, path, arena, &unused)))
-        (void)snapshot_file_revision(&db, &etcds).code;
-    return MAX(ours, etcds);
+    bool has_read_db = err_ok(snapshot_file_glance(&db, path, arena, &unused)) &&
+                       err_ok(snapshot_file_revision(&db, &etcds));
+    bool has_store = access(arena_printf(arena, "%s/store", options.data_dir), F_OK) == 0;
+    return (struct restore_replaced){.revision = MAX(ours, etcds),
+                                     .is_unreadable = has_store ? !ours : !has_read_db};
 }
 
 /* Clients may have seen every revision of the data that is replaced. */
@@ -210,7 +212,7 @@ static err check_bump(struct restoring *self)
     if (!options->bump_revision || !self->sets_aside ||
         snapshot_file_revision(&self->file, &saved).code)
         return OK;
-    struct restore_replaced replaced = {replaced_revision(self)};
+    struct restore_replaced replaced = read_replaced(self);
     if (replaced.revision > saved &&
         (uint64_t)(replaced.revision - saved) >= options->bump_revision)
         replaced.sufficient_bump = default_bump_passing(saved, replaced.revision);

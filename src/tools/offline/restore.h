@@ -21,6 +21,7 @@ struct export_options;
 struct restore_replaced {
     int64_t revision;         /* of set_aside_last_used; 0: not known */
     uint64_t sufficient_bump; /* not 0: the bump does not pass it; the default one then fails */
+    bool is_unreadable;       /* there is such data, and `revision` may be far too low */
 };
 
 struct restore_options {

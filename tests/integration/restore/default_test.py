@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 import sys
+from pathlib import Path
 
 from common import files_in
 from harness import membership
@@ -186,6 +187,26 @@ def a_chosen_bump_that_is_too_small_is_named():
         assert write(member.start(), 1) > seen
 
 
+def a_bump_that_cannot_be_checked_is_named():
+    """Also beside a snap/db, which says nothing about the store."""
+    for flags in [], ["--snap-db-placeholder"]:
+        with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+            member, = cluster.members
+            member.flags += flags
+            snapshot, _ = saved_and_gone_on(cluster)
+            assert "not checked" not in replace(snapshot, member)
+            write(member.start(), 1)
+            member.stop()
+            for segment in Path(member.dir).glob("member/store/*/*.seg"):
+                segment.write_bytes(b"damaged")
+            assert "the bump was not checked" in replace(snapshot, member)
+            shutil.rmtree(member.dir)
+            member.binary, member.flags = etcd_tools().etcd, []
+            member.start().wait_healthy()
+            member.stop()
+            assert "not checked" not in replace(snapshot, member), "an empty database can be read"
+
+
 def one_host_repeats_the_restore():
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
         snapshot, _ = saved_and_gone_on(cluster)
@@ -228,6 +249,6 @@ def names_stay_text():
 if __name__ == "__main__":
     run_cases([every_command_bumps_unless_told, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
                etcd_gives_the_same_hash, etcds_data_counts_too, a_chosen_bump_that_is_too_small_is_named,
-               one_host_repeats_the_restore, a_standby_is_named, names_stay_text],
+               a_bump_that_cannot_be_checked_is_named, one_host_repeats_the_restore, a_standby_is_named, names_stay_text],
               only=sys.argv[2:], at_once=3)
     leave()
