@@ -141,6 +141,17 @@ int64_t archive_image_last_change(const struct archive_image *self)
     return LIST_ENTRY(self->entries.prev, struct archive_entry, node)->change.revision;
 }
 
+/* Without a later put, only a deletion can make a difference, and that changes the count. */
+bool archive_image_precedes(const struct archive_image *self, struct archive_jump jump)
+{
+    LIST_FOREACH (node, &self->entries) {
+        const struct archive_change *change = &LIST_ENTRY(node, struct archive_entry, node)->change;
+        if (!change->deleted && change->revision > jump.from)
+            return false;
+    }
+    return self->key_count == jump.key_count;
+}
+
 /* ── The base ───────────────────────────────────────────────────────────────────────────────── */
 
 struct stored_change {
@@ -166,7 +177,7 @@ static err read_stored_change(struct bolt_cursor *from, struct stored_change *re
 }
 
 /* In batches, so that the waits for their slots in the map overlap. */
-static err take_stored_changes(struct archive_image *self)
+static err take_stored_changes(struct archive_image *self, int64_t compacted)
 {
     struct bolt_cursor from;
     if (bolt_cursor_open(&from, &self->base, BYTES_LIT("key"), NULL).code)
@@ -180,9 +191,12 @@ static err take_stored_changes(struct archive_image *self)
             map_prefetch(&self->keys, end->hash);
         }
         for (const struct stored_change *at = batch; at < end; at++) {
-            self->base_revision = at->change.revision;
-            if (at->kv.key.len) /* the change with which a restore bumps the revision has no key */
+            if (at->kv.key.len)
                 (void)apply(self, &at->change, &at->kv, at->hash, false);
+            else if (at->change.revision == compacted) /* the change of a bump has no key */
+                self->jump =
+                    (struct archive_jump){MAX(self->base_revision, 1), compacted, self->key_count};
+            self->base_revision = at->change.revision;
         }
     }
     return OK;
@@ -220,10 +234,11 @@ err archive_image_take_base(struct archive_image *self, struct bytes store)
     TRY(bolt_file_open(&self->base, store, NULL));
     TRY(bolt_file_check(&self->base, NULL));
     TRY(snapshot_facts_read(&self->base, &facts, NULL));
-    TRY(take_stored_changes(self));
+    int64_t compacted = MAX(facts.scheduled, facts.finished);
+    TRY(take_stored_changes(self, compacted));
     TRY(take_stored_leases(self));
     /* A compaction may have removed the last change, if that was a deletion. */
-    self->base_revision = MAX(MAX(self->base_revision, 1), MAX(facts.scheduled, facts.finished));
+    self->base_revision = MAX(MAX(self->base_revision, 1), compacted);
     return OK;
 }
 

@@ -28,11 +28,19 @@ struct archive_lease {
     uint64_t keys;
 };
 
+/* A bump or a forced start's jump at which the base is compacted. All zero if there is none. */
+struct archive_jump {
+    int64_t from; /* the last change before it; changes of deleted keys may have followed */
+    int64_t to;
+    uint64_t key_count;
+};
+
 struct archive_image {
     int64_t goal;
     struct archive_name base_name;
     struct archive_head base_head;
     int64_t base_revision;
+    struct archive_jump jump;
     struct bytes mapped;
     int mapped_file; /* -1: none */
     struct bolt_file base;
@@ -66,6 +74,8 @@ struct archive_hooks archive_image_hooks(struct archive_image *self);
 uint64_t archive_image_unknown_leases(const struct archive_image *self);
 /* The revision of the last change in the snapshot, from which --bump-revision counts. */
 int64_t archive_image_last_change(const struct archive_image *self);
+/* For an image from before another's jump: whether it has the keys with which that jump began. */
+bool archive_image_precedes(const struct archive_image *self, struct archive_jump jump);
 
 /* Writes a snapshot with its SHA-256: compacted at the goal, without alarms, and with the base's
  * users and roles. Each lease gets its full TTL, or unknown_ttl_s.

@@ -237,6 +237,7 @@ static int choose_newest(struct snapshot_goal *self, struct open_archive *source
                             ? ""
                             : ", apart from a restore's bump");
     self->revision = span->last;
+    self->is_unnamed = !request->timeline;
     warn_of_end(source, span);
     return CTL_OK;
 }

@@ -16,6 +16,7 @@ struct snapshot_goal {
     int64_t revision;             /* it can be restored */
     uint64_t until_ms;            /* no base may be newer; UINT64_MAX without --time */
     struct archive_answer answer; /* all zero if the timeline was named */
+    bool is_unnamed;              /* no flag has asked for a revision, a time or a timeline */
 };
 
 /* `until_ms` must be set, and the rest zero. Returns an exit code. Warnings go to stderr. */

@@ -1,5 +1,6 @@
 #include "pitr/snapshot_maker.h"
 
+#include "state/default_bump.h"
 #include "tool/progress.h"
 
 #include <inttypes.h>
@@ -94,6 +95,46 @@ static int build_image(struct snapshot_maker *self)
     return ctl_fail(CTL_ERROR, "no intact base leads to revision %" PRId64, self->goal.revision);
 }
 
+/* The timeline that may reach a higher revision than the goal, apart from the base's jump; NULL.
+ * A forced start keeps the cluster's ID. A timeline that is far ahead has had a jump of its own. */
+static const struct archive_node *find_hidden(const struct snapshot_maker *self)
+{
+    const struct archive_graph *graph = &self->source.graph;
+    const struct archive_jump jump = self->image.jump;
+    const struct revision_span since = {jump.to, self->goal.revision};
+    for (size_t i = graph->count; self->goal.is_unnamed && jump.to && i-- > 0;) {
+        const struct archive_node *other = &graph->nodes[i];
+        int64_t ahead = other->restorable_revision - jump.from;
+        if (other->owner.cluster_id == self->goal.answer.timeline->owner.cluster_id &&
+            revision_jump_may_hide_fall(other->restorable_revision, since) &&
+            ahead > since.last - since.first && ahead < BUMP_JUMP_MIN)
+            return other;
+    }
+    return NULL;
+}
+
+/* The graph cannot see where a forced start's jump began, and the base shows only a lower bound. So
+ * the other timeline's last keys decide whether writes were lost. Leaves the goal's image. */
+static int check_jump(struct snapshot_maker *self)
+{
+    const struct archive_node *other = find_hidden(self);
+    if (!other)
+        return CTL_OK;
+    const struct archive_jump jump = self->image.jump;
+    const struct snapshot_goal own = self->goal;
+    self->goal.timeline = open_archive_of(&self->source, other);
+    self->goal.revision = other->restorable_revision;
+    bool is_lossless = build_image(self) == CTL_OK && archive_image_precedes(&self->image, jump);
+    self->goal = own;
+    if (is_lossless)
+        return build_image(self);
+    return ctl_fail(CTL_ERROR,
+                    "timeline %" PRIu32 " is the newest, but timeline %" PRIu32
+                    " reaches a higher revision, apart from a recovery's jump: choose one with "
+                    "--timeline",
+                    own.timeline->number, other->owner.timeline);
+}
+
 static err write_piece(void *ctx, struct bytes piece)
 {
     struct snapshot_maker *self = ctx;
@@ -127,6 +168,8 @@ int snapshot_maker_run(struct snapshot_maker *self, const char *path,
                         err_is(e, ERR_USAGE) ? "not a plain file" : err_text(e));
     archive_image_init(&self->image, self->goal.revision);
     int code = build_image(self);
+    if (!code)
+        code = check_jump(self);
     if (!code)
         code = write_image(self);
     if (!code && report)

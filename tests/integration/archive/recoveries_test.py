@@ -14,6 +14,7 @@ from pathlib import Path
 
 import grpc
 
+from harness import membership
 from harness.archives import DAY_NS, HOUR_NS, Archive, check_restore, keys_of, moment_between
 from harness.client import Client, channel_to
 from harness.cluster import Cluster
@@ -258,6 +259,40 @@ def the_default_bump_hides_no_fall():
         assert "Timeline 2" in site.archive.snapshot()
 
 
+def a_forced_jump_hides_no_fall():
+    """The refusal lasts until the survivor has made as many writes as it lacks. It keeps no trace of a released lock."""
+    def change(site, action, key):
+        with Client(site.member) as client:
+            site.follower.wait_revision(getattr(client, action)(key).header.revision)
+    for shared, lost in ([("put", b"lock"), ("delete", b"lock")], []), ([], [("put", b"k")] * 2), ([], [("delete", b"k")]):
+        with open_site() as site:
+            for step in shared:
+                change(site, *step)
+            site.member.stop()
+            survivor = shutil.copytree(site.member.dir, site.member.dir + ".survivor")
+            site.cluster.start()
+            for step in lost:
+                change(site, *step)
+            site.follower.stop()
+            site.put_back(survivor)
+            membership.add(site.cluster, site.member, membership.new_member(site.cluster, "lost", ETCD))
+            site.member.stop()
+            site.member.flags = [*site.member.flags, "--force-new-cluster"]
+            site.member.start().wait_healthy()
+            wait_one_history([site.member])
+            site.follower = site.follow()
+            wait_for(lambda site=site: site.archive.files("bases", 2), site.follower.log_text)
+            site.clock.set(clock_ns=HOUR_NS)
+            for _ in lost:
+                assert "timeline 1 reaches a higher revision" in site.archive.refusal()
+                assert "Timeline 2" in site.archive.snapshot("--timeline=2")
+                site.drill()
+                site.write(2)
+            with Client(site.member) as client:
+                found = client.get(b"a", end=b"z")
+            check_restore(TOOLS, site.archive, found.header.revision, keys_of(found))
+
+
 def undo_with_a_salvage():
     with open_site() as site:
         aside = site.restore()
@@ -473,5 +508,5 @@ if __name__ == "__main__":
                      only_the_slower_archiver_sees_the_restore, a_clock_is_ahead,
                      the_past_outlives_a_restore, etcd_turns_into_coracle, restores_follow_a_time_as_etcd,
                      a_restore_within_a_probe, a_quiet_stranger_is_no_restore, the_default_bump_hides_no_fall,
-                     the_archiver_restarts_across_a_restore],
+                     the_archiver_restarts_across_a_restore, a_forced_jump_hides_no_fall],
                     only=CASES))
