@@ -133,6 +133,8 @@ static err build(struct staging *self, struct storage_build *build)
         members.learners.count = 0;
     if (!what->fed)
         TRY(storage_build_load(build, &self->file, self->members != NULL, &self->fault));
+    if (what->bumped_revision)
+        TRY(storage_build_bump(build, what->bumped_revision));
     if (self->members)
         TRY(members_put(self, storage_build_store(build)));
     TRY(storage_build_open_store(build));
@@ -183,6 +185,7 @@ static err make(struct staging *self, struct bytes file)
     struct storage_build_config config = self->what->build;
     struct storage_build *build_of = self->what->fed;
     config.suffix = STAGED_SUFFIX;
+    config.omits_bumps = self->what->bumped_revision != 0;
     if (!build_of)
         TRY(file_check(self, file));
     err e = storage_store_remove(config.fs, config.parent, config.index, STAGED_SUFFIX);

@@ -33,6 +33,9 @@ struct staged_store {
     uint64_t v2_store_index;
     struct index_lag *lag; /* with `log`: the entries that the file may lack (index_lag.h) */
     bool is_v2_backup;     /* with `log`: the index and the members in the file do not count */
+    /* If not 0, the file ends with a restore's bump to this revision. Earlier bumps are left out,
+     * as in our own restore, or the hash would differ from that of the other members. */
+    int64_t bumped_revision;
     /* If not NULL, there is no file: this build has been fed a whole stream. It is taken over. */
     struct storage_build *fed;
 };

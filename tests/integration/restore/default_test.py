@@ -136,6 +136,24 @@ def etcd_gives_the_same_hash():
         check()
 
 
+def etcds_tool_gives_the_same_hash():
+    """For a snapshot that holds an earlier bump. The leader would otherwise raise the alarm CORRUPT."""
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        snapshot, _ = saved_and_gone_on(cluster)
+        member, = cluster.members
+        for _ in range(2):
+            hashes = set()
+            for command in COMMANDS["etcdutl"], [etcd_tools().utl, "snapshot", "restore"]:
+                restore(command, snapshot, member, "--bump-revision=%d" % BILLION, "--mark-compacted")
+                write(member.start(), 1)
+                member.stop()
+                hashes.add((write(member.start(), 1), post(member, "maintenance/hashkv")["hash"]))
+                saved = OURS.save(member, cluster.dir + "/next.db")
+                member.stop()
+            assert len(hashes) == 1, hashes
+            os.replace(saved, snapshot)
+
+
 def a_second_restore_passes_the_first():
     """The manual's command, twice for one file, and the second time on only two hosts."""
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
@@ -248,7 +266,8 @@ def names_stay_text():
 
 if __name__ == "__main__":
     run_cases([every_command_bumps_unless_told, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
-               etcd_gives_the_same_hash, etcds_data_counts_too, a_chosen_bump_that_is_too_small_is_named,
+               etcd_gives_the_same_hash, etcds_tool_gives_the_same_hash,
+               etcds_data_counts_too, a_chosen_bump_that_is_too_small_is_named,
                a_bump_that_cannot_be_checked_is_named, one_host_repeats_the_restore, a_standby_is_named, names_stay_text],
               only=sys.argv[2:], at_once=3)
     leave()
