@@ -127,7 +127,7 @@ static void do_open(void *ctx)
     struct stream *self = ctx;
     /* Our own copy. */
     struct raft_snapshot *snapshot = (struct raft_snapshot *)(uintptr_t)self->message->snapshot;
-    bool as_stream = snapshot->index % 3 != 0; /* or as etcd and earlier releases send it */
+    bool as_stream = snapshot->index % 3 != 0; /* or as etcd sends it */
     err e = self->body.open(self->body.ctx, as_stream, snapshot);
     self->failed = !err_ok(e) || !err_ok(raft_codec_message_encode(self->message, &self->bytes));
 }

@@ -60,7 +60,7 @@ bool troubles_imply(unsigned troubles, enum consequence consequence);
 /* The gravest of them in words that follow a member's name, such as "has a full disk". */
 const char *troubles_text(unsigned troubles);
 
-/* The one word in which a member reports its troubles. Earlier releases know the same words. */
+/* The one word in which a member reports its troubles. The previous release reads these words. */
 const char *troubles_condition(unsigned troubles);
 /* No word means no trouble, and an unknown one TROUBLE_BEHIND. The word for a stall does not say
  * which file it concerns, so it counts as the log's. */

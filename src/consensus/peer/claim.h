@@ -7,7 +7,7 @@
  *                 ── 200, X-Server-From: the old ID ──>
  *                 <─ 200 and the members, or 412 and the text of an error
  *
- * etcd and earlier releases answer the POST with 404.
+ * etcd answers the POST with 404.
  * Thread: any.  Owns: nothing. */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* Members' health on the wire and in the metrics. health/quorum.h judges it.
  *
- * Each answer to /raft/probing names its member's condition in a header. Members of etcd and of
- * earlier releases send none.
+ * Each answer to /raft/probing names its member's condition in a header. Members of etcd send
+ * none.
  * A second header names the state of the member's files, for replica/renewal.h.
  * A third has Coracle's own version, which is only shown.
  * Thread: the core's. */

@@ -304,7 +304,7 @@ bool peer_serve_admits(struct peers *self, struct http_exchange *exchange, const
 /* Status, text and a newline, as Go's http.Error; headers of ours besides. */
 void peer_serve_text(struct peers *self, struct http_exchange *exchange, unsigned status,
                      const char *text);
-/* Follows etcd's text for a removed member. Earlier releases log it as the refusal's detail. */
+/* Follows etcd's text for a removed member. */
 #define FORCED_OUT_TEXT " (by --force-new-cluster; keep its data)"
 /* In place of etcd's "cluster ID mismatch", which it must not contain. */
 #define RESTORED_CLUSTER_TEXT "cluster ID differs: this cluster was restored from a snapshot"

@@ -17,12 +17,8 @@
  *     MsgHeartbeatResp         index         1: the sender should not be handed the leadership
  *     MsgHeartbeatResp         log_term      microseconds in which the sender reaches a quorum
  *     MsgHeartbeatResp         commit        the sender was rolled back, and needs entries from here
- *     MsgAppResp               commit        must stay 0: an earlier release counts it towards commits
  *     a rejecting MsgAppResp   vote          1: it prefers a snapshot to inherited entries
- *     a refused (pre-)vote     index         must stay 0: an earlier release counts 1 as a vote
- *     MsgTimeoutNow            reject        an operator has chosen the receiver
- *     MsgHeartbeat(Resp)       reject_hint   must stay 0: an earlier release takes it as a pause
- *                                            between heartbeats, or as consent to one */
+ *     MsgTimeoutNow            reject        an operator has chosen the receiver */
 #pragma once
 
 #include "raft/types.h"

@@ -6,8 +6,8 @@
  *  2. It stores entries, but acknowledges only committed ones.
  *  3. It confirms no reads, and keeps no leader in office.
  *  4. The leader's match may lie beyond its log, and the leader sends nothing below that. So the
- *     member tells its commit index, and the leader goes back there. etcd and earlier releases
- *     forget a match only with their term, so the member ends their term.
+ *     member tells its commit index, and the leader goes back there. A leader that runs etcd
+ *     forgets a match only with its term, so the member ends that term.
  *
  * The caller ends this state once the member has applied an entry that was proposed after the
  * rollback. A quorum has committed that entry without relying on what this member has forgotten.

@@ -1,6 +1,6 @@
 /* A MsgProp is bound to a term by the message's own field `term`, which etcd leaves at 0. Any raft
  * drops a message of a past term. So the bond holds even if the leader that announced it has been
- * started again as etcd, or as an earlier release, by the time that the message arrives.
+ * started again as etcd by the time that the message arrives.
  *
  * Choices, with their reasons:
  *  - A follower forwards another member's proposal in its own name. After a change of leader,

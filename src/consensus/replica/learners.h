@@ -34,7 +34,7 @@ const char *learner_role_name(enum learner_role role);
 /* Fails: ERR_SYNTAX. */
 MUST err learner_role_parse(const char *name, enum learner_role *ret_role);
 
-/* A member's settings. Members of etcd and of earlier releases report zeros. */
+/* A member's settings. Members of etcd report zeros. */
 struct learner_report {
     enum learner_role role;
     bool has_limit;

@@ -2,11 +2,11 @@
  * forgotten a part of it.
  *
  * The leader draws the ID, and commits it in a field of the entry that publishes its attributes.
- * etcd and earlier releases ignore that field. Two IDs would split a healthy cluster, so:
+ * etcd ignores that field. Two IDs would split a healthy cluster, so:
  *
  *  1. A leader draws an ID only if no member can have one. Either it has applied all entries since
  *     the bootstrap or restore in this run, or every member has reported that it has none after
- *     applying an entry of this term. etcd and earlier releases report nothing.
+ *     applying an entry of this term. etcd reports nothing.
  *  2. The entry counts only for those who are members at its index. A member that joins may replay
  *     the ID of the history before a forcing.
  *  3. For the same reason, an ID from the log counts only once the replay at a start has ended.

@@ -5,8 +5,8 @@
  *  2. A damaged leader hands over.
  *  3. A sound leader sends its store to a member that wants one, to one member at a time and only
  *     while the others are a quorum. Each further try for that member waits twice as long.
- *  4. A leader that runs etcd or an earlier release sends no store on request. A sound member of
- *     ours then asks to lead.
+ *  4. A leader that runs etcd sends no store on request. A sound member of ours
+ *     then asks to lead.
  *  5. Nothing is renewed during the alarm CORRUPT, because the majority could be wrong.
  *  6. A member that needs damaged bytes to apply an entry halts: it applies nothing more and
  *     declines calls, but goes on voting and storing entries until its new store arrives. If it
@@ -28,7 +28,7 @@ enum files_state {
     FILES_SOUND,
     FILES_DAMAGED,
     FILES_WANT_STORE, /* damaged, and the member is ready for a new store */
-    FILES_UNTOLD,     /* of a peer: it runs etcd or an earlier release */
+    FILES_UNTOLD,     /* of a peer: it runs etcd */
 };
 
 void replica_set_files(struct replica *self, enum files_state state);

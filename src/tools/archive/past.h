@@ -2,7 +2,7 @@
  * drills and `verify` all ask here.
  *
  * A listing cannot tell lost bases from a young timeline or a raised retention. So archivers record
- * each timeline's oldest base as a *promise*, an empty object that earlier releases pass over:
+ * each timeline's oldest base as a *promise*, an empty object:
  *
  *     timelines/0001/promises/RETENTION-TIME        both in ms
  *

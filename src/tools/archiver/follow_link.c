@@ -61,7 +61,7 @@ static struct client_result call(struct link *self, const struct client_method *
     return client_call_wait(self->ctl.client, &request);
 }
 
-/* etcd and earlier releases lack the call, and a proxy may refuse it with a status of its own. */
+/* etcd lacks the call, and a proxy may refuse it with a status of its own. */
 static err ask_history(struct link *self, struct arena *arena, uint64_t *ret_id)
 {
     Coraclepb__HistoryRequest request = CORACLEPB__HISTORY_REQUEST__INIT;

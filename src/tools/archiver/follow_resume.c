@@ -1,6 +1,6 @@
 /* Choices, with their reasons:
  *  - Another history's ID ends a timeline, and an unknown one does not. A forced copy of a
- *    member has the same cluster ID, index and changes. etcd and earlier releases tell no ID.
+ *    member has the same cluster ID, index and changes. etcd tells no ID.
  *  - The raft index must not go back. A restore begins a new log. This shows it also if the
  *    last revision is compacted or has no events.
  *  - If the last revision is compacted, that is a gap, even if the next one is still there.

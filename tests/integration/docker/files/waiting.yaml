@@ -1,4 +1,4 @@
-# For Coracle 0.5.0: the client asks once, as soon as `a` is healthy. Both members start late, and `b` later.
+# The client asks once, as soon as `a` is healthy. Both members start late, and `b` later.
 x-member: &member
   image: ${IMAGE}
   healthcheck: {interval: 1s}

@@ -94,8 +94,6 @@ static void assert_all_follow(struct world *w, const struct node *leader, uint64
     }
 }
 
-/* Members of an earlier release take reject_hint in a heartbeat as a pause, and in its answer as
- * consent to one. */
 static void an_idle_cluster_keeps_its_heartbeats(void **ctx)
 {
     struct world w;
@@ -104,7 +102,6 @@ static void an_idle_cluster_keeps_its_heartbeats(void **ctx)
     uint64_t before = w.sent_count;
     world_run(&w, 100 * HEARTBEAT_MS);
     assert_in_range(w.sent_count - before, 398, 402);
-    assert_int_equal(w.pauses_named, 0);
     world_end(&w);
 }
 

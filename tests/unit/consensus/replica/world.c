@@ -396,8 +396,6 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
         p->due_ms += queued_ms(w, link);
     }
     p->message = raft_message_copy(m);
-    if (m->type == RAFT_MSG_HEARTBEAT || m->type == RAFT_MSG_HEARTBEAT_RESP)
-        w->pauses_named += m->reject_hint != 0;
     if (from->is_older)
         raft_set_leader_clock_ms(p->message, 0);
     if (from->is_etcd && m->type == RAFT_MSG_HEARTBEAT)

@@ -133,8 +133,7 @@ struct world {
     struct membership *boot;
     uint64_t cluster_id;
     struct packet *packets;
-    uint64_t sent_count;   /* of messages, lost ones included */
-    uint64_t pauses_named; /* heartbeats and their answers with a reject_hint */
+    uint64_t sent_count; /* of messages, lost ones included */
     struct world_link {
         bool cut;
         unsigned way_ms;                       /* besides the world's */
