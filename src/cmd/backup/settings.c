@@ -71,8 +71,8 @@ static int load_file(const char *path, struct arena *arena)
     if (!err_ok(settings_file_parse(bytes_of(text, len), arena, &last, &reason)))
         return job_say(BACKUP_EXIT_WRONG_SETTING, "%s%s", path, reason);
     for (const struct setting *setting = last; setting; setting = setting->earlier) {
-        if (!is_known(setting->name))
-            job_say(0, "%s: %s is not a setting of etcd-backup", path, setting->name);
+        if (!is_known(setting->name)) /* the name may be a password that ends with "=" */
+            job_say(0, "%s:%u: this is not a setting of etcd-backup", path, setting->line);
         CHECK(setenv(setting->name, setting->value, false) == 0);
     }
     return 0;

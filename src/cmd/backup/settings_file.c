@@ -37,7 +37,7 @@ err settings_file_parse(struct bytes text, struct arena *arena, const struct set
             reason = arena_printf(arena, ":%u: expected NAME=VALUE with nothing after the value",
                                   line->number);
         struct setting *setting = ARENA_NEW(arena, struct setting);
-        *setting = (struct setting){line->name, line->value, last};
+        *setting = (struct setting){line->name, line->value, line->number, last};
         last = setting;
     }
     if (reason) {

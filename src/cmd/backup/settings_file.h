@@ -7,6 +7,7 @@
 
 struct setting {
     const char *name, *value;
+    unsigned line;
     const struct setting *earlier;
 };
 

@@ -366,6 +366,8 @@ def the_backups_password():
         secrets.write_text("ETCDCTL_USER='root:%s'\n" % PASSWORD)
         secrets.chmod(0o600)
         quietly(*command, status=0)
+        secrets.write_text(secrets.read_text() + "%s==\n" % PASSWORD)
+        has(quietly(*command, "--check", status=0), "backup.secrets:2: this is not a setting")
         if os.getuid():
             return skip_part("only root can run a check as another user")
         programs.run("chown", "-R", "65534", folder + "/nightly")
