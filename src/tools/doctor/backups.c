@@ -97,6 +97,21 @@ static bool is_roots_certificate(const char *path)
     return bytes_equal(buf_bytes(&name), BYTES_LIT("root"));
 }
 
+static const struct environment_line *join_lines(const struct environment_line *first,
+                                                 const struct environment_line *second,
+                                                 struct arena *arena)
+{
+    struct environment_line head = {0}, *last = &head;
+    for (; first; first = first->next) {
+        struct environment_line *copy = ARENA_NEW(arena, struct environment_line);
+        *copy = *first;
+        last->next = copy;
+        last = copy;
+    }
+    last->next = second;
+    return head.next;
+}
+
 struct host_backups backups_look(const char *settings_path, const char *secrets_path,
                                  struct arena *arena)
 {
@@ -106,10 +121,9 @@ struct host_backups backups_look(const char *settings_path, const char *secrets_
         return (struct host_backups){.folder = settings_path, .is_unreadable = true};
     e = environment_file_read(secrets_path, arena, &secrets);
     bool knows_secrets = err_ok(e) || err_is(e, ERR_NOT_FOUND);
-    text = bytes_str(
-        arena_printf(arena, "%s\n%s", arena_copy_str(arena, text), arena_copy_str(arena, secrets)));
     const struct environment_line *variables =
-        environment_file_parse(text, ENVIRONMENT_LENIENT, arena);
+        join_lines(environment_file_parse(text, ENVIRONMENT_LENIENT, arena),
+                   environment_file_parse(secrets, ENVIRONMENT_LENIENT, arena), arena);
     struct host_backups self = {
         .folder = environment_file_value(variables, "BACKUP_DIR", "/backups"),
         .age_max_s = age_max_s(environment_file_value(variables, "BACKUP_MAX_AGE", "26h"), arena)};

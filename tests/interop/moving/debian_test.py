@@ -130,7 +130,8 @@ def obstacles(host):
     host.sh("etcdutl cert create /root/pki m=127.0.0.1 --clients root")
     host.sh("echo ETCDCTL_CERT=/root/pki/root.crt >>/etc/etcd/backup.conf && etcd doctor --preflight && "
             "sed -i '$d' /etc/etcd/backup.conf")
-    host.sh("echo ETCDCTL_USER=root:pw >>/etc/etcd/backup.secrets && etcd doctor --preflight && etcd-backup")
+    host.write("/etc/etcd/backup.secrets", "\N{BYTE ORDER MARK}ETCDCTL_USER=root:pw\r\n")
+    host.sh("etcd doctor --preflight && etcd-backup")
     data.ask("ETCDCTL_API=2 etcdctl -u root:pw auth disable")
     data.served_by("3.7")
 
