@@ -112,7 +112,8 @@ def refuse_overridden(settings: str) -> None:
     secrets = assignments(files.read(BACKUP_SECRETS))
     names = [name for name, value in assignments(settings).items() if secrets.get(name, value) != value]
     if names:
-        raise Failure(f"{BACKUP_SECRETS} overrides {', '.join(names)} of coracle_backup. Remove one of the two.")
+        raise Failure(f"{BACKUP_SECRETS} overrides {', '.join(names)} of coracle_backup. Remove one of the two, and "
+                      "run `systemctl try-restart etcd-archive`.")
 
 
 def current_snapshot(host: Host, program: Path) -> str:
