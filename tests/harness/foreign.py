@@ -350,11 +350,23 @@ def previous(name="etcd"):
     return os.path.join(program(PREVIOUS), name)
 
 
+def release_of(server):
+    return re.search(r"Coracle Version: (\S+)", subprocess.check_output([server, "--version"], text=True))[1]
+
+
+def oldest_peer(later=0):
+    """The oldest release that this tree runs beside, or the one that is so many minor releases later.
+    A patch release runs beside all that its minor release does."""
+    major, minor, _ = release_of(previous()).split(".", 2)
+    ours = subprocess.check_output([ROOT / "scripts/version.sh"], text=True).strip()
+    is_patch = bool(re.fullmatch(r"%s\.%s\.[1-9]\d*" % (major, minor), ours))
+    return "%s.%d.0" % (major, int(minor) - is_patch + later)
+
+
 def lower_version(server):
-    """Makes a copy of the previous release's server pass for the release before that."""
-    said = subprocess.run([server, "--version"], check=True, capture_output=True).stdout
-    version, major, minor = re.search(rb"Coracle Version: ((\d+)\.(\d+)\S*)", said).groups()
-    lower = (b"%s.%d.0" % (major, int(minor) - 1)).ljust(len(version), b"\0")
+    """Makes a copy of the previous release's server pass for one that is too old to run beside this tree."""
+    version = release_of(server).encode()
+    lower = oldest_peer(-1).encode().ljust(len(version), b"\0")
     Path(server).write_bytes(Path(server).read_bytes().replace(version + b"\0", lower + b"\0"))
     return str(server)
 

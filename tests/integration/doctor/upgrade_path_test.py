@@ -4,7 +4,6 @@
 
 The older release is the previous one's server, with a lower version written into a copy of it.
 """
-import re
 import shutil
 import sys
 import tempfile
@@ -19,7 +18,6 @@ from harness.verdict import leave, run_cases
 from harness.waiting import wait_for
 
 OURS, PREVIOUS = Tools(*sys.argv[1:4]), foreign.previous()
-MAJOR, MINOR = re.search(r"Coracle Version: (\d+)\.(\d+)", run(PREVIOUS, "--version").stdout).groups()
 
 
 def preflight(member, *flags, **environment):
@@ -49,7 +47,7 @@ def three(older):
 def the_way_leads_through_the_previous_release(older):
     with three(older) as cluster, cluster.logs_on_failure():
         first, second, third = cluster.start().members
-        assert preflight(first).has("fail", "upgrade-path", "on m1, m2", "Upgrade all members to %s.%s.0 first" % (MAJOR, MINOR))
+        assert preflight(first).has("fail", "upgrade-path", "on m1, m2", "Upgrade all members to %s first" % foreign.oldest_peer())
         assert verdict(first, CORACLE_PREFLIGHT="off") == "warn" and verdict(first, CORACLE_PREFLIGHT="on") == "fail"
         swap(first, PREVIOUS)
         swap(second, PREVIOUS)

@@ -101,8 +101,7 @@ def old_values_still_render(chart):
 
 
 def only_a_rolling_upgrade_may_not_skip_a_release(chart):
-    previous = re.search(r"Coracle Version: (\d+)\.(\d+)", run(foreign.previous(), "--version").stdout)
-    older, step, newer = ("%s.%d.0" % (previous[1], int(previous[2]) + n) for n in (-1, 0, 1))
+    older, step, newer = map(foreign.oldest_peer, (-1, 0, 1))
     script = """. "$0/common.sh"; . "$0/jobs.sh"; etcd() { echo "Coracle Version: $IMAGE"; }
         members=$(for version in $RUNS; do echo "$version id started voter"; done)
         fetch_briefly() { version=${1#*etcd-}; echo "coracle_build_info{version=\\"${version%.etcd:*}\\"} 1"; }
