@@ -110,12 +110,14 @@ def move_beside_the_old_process(etcd, old_one_gets=0):
         old.signal(signal.SIGSTOP)
         shutil.copytree(old.dir, new.dir)
         old.signal(old_one_gets or signal.SIGCONT)
-        new.may_exit(2).start()  # etcd panics if the old process has acknowledged an entry meanwhile
+        new.start()
         if stage.is_ours:
             new.wait_for_log("established TCP streaming connection", "to the peer", "%x" % stage.ids[leader])
+        else:
+            new.may_exit(2)  # etcd panics if the old process has acknowledged an entry meanwhile
         old.kill()
         stage.members[1], stage.ids[new], stage.listed[new] = new, stage.ids[old], new.peer_url
-        new.wait_healthy()
+        wait_for(lambda: new.healthy() if new.alive() else not stage.is_ours, stage.log_tails)
         stage.step("the old process has ended")
 
 
