@@ -140,7 +140,7 @@ def prepare(options: argparse.Namespace, tally: Tally, times: Times) -> list[Job
         return []
     known = known_tests(first)
     if unknown := set(options.topic).difference(*(test.topics() for test in known)):
-        print("no such topic:", *unknown, "\na topic is any word of a test's name, such as:",
+        print("no such topic:", *unknown, "\na topic is a test's name, or any word of one, such as:",
               *sorted({test.topic() for test in known}), file=sys.stderr)
         sys.exit(2)
     jobs = []

@@ -40,10 +40,10 @@ class Test:
         return re.split(r"[-_ ]", self.name)[0]
 
     def topics(self) -> frozenset[str]:
-        """Each word of its name, with and without a plural's s, and what its suites `topic-NAME` add."""
+        """Its name, each word of that with and without a plural's s, and what its suites `topic-NAME` add."""
         words = set(re.split(r"[^a-zA-Z0-9]+", self.name))
         named = {suite.removeprefix("topic-") for suite in self.suites if suite.startswith("topic-")}
-        return frozenset(words | {word.removesuffix("s") for word in words} | named)
+        return frozenset({self.name} | words | {word.removesuffix("s") for word in words} | named)
 
     def has_case(self, name: str) -> bool:
         pattern = re.compile(rf"(^def |cmocka_unit_test\w*\(\s*){re.escape(name)}\b", re.MULTILINE)

@@ -187,7 +187,8 @@ def a_topic_has_all_kinds_of_tests(_folder):
     rows = {"watch-live": "ordinary", "mvcc_watch_test": "unit", "replica lease": "unit", "sim-leases": "ordinary",
             "sim-seeds": "ordinary topic-watch", "kv-answers": "ordinary"}
     known = [Test(name, frozenset(suites.split()), (), {}, (), 1, True) for name, suites in rows.items()]
-    for topic, names in (("watch", {"watch-live", "mvcc_watch_test", "sim-seeds"}), ("lease", {"replica lease", "sim-leases"})):
+    for topic, names in (("watch", {"watch-live", "mvcc_watch_test", "sim-seeds"}), ("lease", {"replica lease", "sim-leases"}),
+                         ("sim-leases", {"sim-leases"})):
         assert {test.name for test in chosen_tests(known, options_of("full", [topic]), {})} == names
 
 
