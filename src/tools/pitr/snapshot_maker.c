@@ -114,7 +114,8 @@ static const struct archive_node *find_hidden(const struct snapshot_maker *self)
 }
 
 /* The graph cannot see where a forced start's jump began, and the base shows only a lower bound. So
- * the other timeline's last keys decide whether writes were lost. Leaves the goal's image. */
+ * the other timeline's last keys decide whether writes were lost. A key that was deleted after that
+ * timeline's end looks like a lost one. Leaves the goal's image. */
 static int check_jump(struct snapshot_maker *self)
 {
     const struct archive_node *other = find_hidden(self);
@@ -130,8 +131,7 @@ static int check_jump(struct snapshot_maker *self)
         return build_image(self);
     return ctl_fail(CTL_ERROR,
                     "timeline %" PRIu32 " is the newest, but timeline %" PRIu32
-                    " reaches a higher revision, apart from a recovery's jump: choose one with "
-                    "--timeline",
+                    " may hold writes that a recovery has lost: choose one with --timeline",
                     own.timeline->number, other->owner.timeline);
 }
 

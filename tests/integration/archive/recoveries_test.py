@@ -284,7 +284,7 @@ def a_forced_jump_hides_no_fall():
             wait_for(lambda site=site: site.archive.files("bases", 2), site.follower.log_text)
             site.clock.set(clock_ns=HOUR_NS)
             for _ in lost:
-                assert "timeline 1 reaches a higher revision" in site.archive.refusal()
+                assert "timeline 1 may hold writes that a recovery has lost" in site.archive.refusal()
                 assert "Timeline 2" in site.archive.snapshot("--timeline=2")
                 site.drill()
                 site.write(2)

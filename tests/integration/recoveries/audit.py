@@ -134,7 +134,7 @@ class Ledger:
         site, archive = self.site, self.site.archive
         done = self.snapshot_of_archive(status=None)
         if done.returncode:
-            assert "reaches a higher revision" in done.stderr, done
+            assert "reaches a higher revision" in done.stderr or "may hold writes" in done.stderr, done
         else:
             self.check_file(archive.output, site.acknowledged, "the archive's present")
         assert not went_back or "--timeline" in done.stderr, "the replaced timeline is not named: " + done.stderr
