@@ -486,6 +486,9 @@ void log_init(const struct log_config *config)
 
 void log_done(void)
 {
+    /* A failed disk ends several threads at once. Whichever returns first ends the process. */
+    static pthread_mutex_t one_caller = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&one_caller);
     log_set_level(LEVEL_NOTHING);
     pthread_mutex_lock(&self.mutex);
     bool was_running = self.running;
@@ -496,6 +499,7 @@ void log_done(void)
     pthread_mutex_unlock(&self.mutex);
     if (was_running)
         pthread_join(self.thread, NULL);
+    pthread_mutex_unlock(&one_caller);
 }
 
 void log_set_level(enum log_level level)

@@ -57,7 +57,8 @@ struct log_config {
 };
 
 void log_init(const struct log_config *config);
-/* Writes what is left (for at most 200 ms where the reader blocks) and stops the thread. */
+/* Writes what is left (for at most 200 ms where the reader blocks) and stops the thread. If several
+ * threads call it, each waits for that. */
 void log_done(void);
 void log_set_level(enum log_level level);
 bool log_enabled(enum log_level level);

@@ -6,6 +6,8 @@
 
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -222,6 +224,40 @@ static void stopping_does_not_wait_for_a_blocked_reader(void **state)
     close(fds[1]);
 }
 
+static sem_t one_has_returned;
+static atomic_bool is_written;
+
+/* Holds the line back, so that a caller of log_done that does not wait overtakes it. */
+static void write_late(struct bytes line)
+{
+    struct timespec end;
+    clock_gettime(CLOCK_MONOTONIC, &end);
+    end.tv_sec++;
+    (void)sem_clockwait(&one_has_returned, CLOCK_MONOTONIC, &end);
+    is_written = true;
+}
+
+static void *stop_log(void *ret_was_written)
+{
+    log_done();
+    *(bool *)ret_was_written = is_written;
+    sem_post(&one_has_returned);
+    return NULL;
+}
+
+static void each_of_two_failing_threads_waits_for_the_last_line(void **state)
+{
+    sem_init(&one_has_returned, 0, 0);
+    log_init(&(struct log_config){.level = LOG_INFO, .write_line = write_late});
+    LOGF("the cause");
+    bool was_written[2];
+    pthread_t other;
+    assert_int_equal(pthread_create(&other, NULL, stop_log, &was_written[0]), 0);
+    stop_log(&was_written[1]);
+    pthread_join(other, NULL);
+    assert_true(was_written[0] && was_written[1]);
+}
+
 static void *chatter(void *ctx)
 {
     for (int i = 0; i < 300; i++) {
@@ -287,6 +323,7 @@ int main(void)
         cmocka_unit_test(a_field_too_long_is_left_out_whole),
         cmocka_unit_test(a_blocked_reader_blocks_nobody),
         cmocka_unit_test(stopping_does_not_wait_for_a_blocked_reader),
+        cmocka_unit_test(each_of_two_failing_threads_waits_for_the_last_line),
         cmocka_unit_test(lines_of_many_threads_stay_whole),
         cmocka_unit_test(levels_have_names),
         cmocka_unit_test(level_can_change_while_running),
