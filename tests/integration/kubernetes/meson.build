@@ -1,6 +1,5 @@
 # Kubernetes, and the scripts that start etcd in it.
-# On a share of the processors, a node's Pods start too late for Helm.
-kubernetes_node = {'build': 'plain', 'alone': true, 'timeout': 1500}
+kubernetes_node = {'build': 'plain', 'timeout': 1500}
 newer_controller = kubernetes_node + {'env': {'CORACLE_CONTROLLER': '1.37'}}
 process_tests += [
   ['kubernetes-start-scripts', 'essential', [files('start_scripts_test.py'), etcd_exe, disk_fault]],
