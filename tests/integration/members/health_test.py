@@ -6,12 +6,12 @@ import errno
 import sys
 from pathlib import Path
 
-from harness import rot
+from harness import foreign, rot
 from harness.client import Client, error_of, wait_leader
 from harness.cluster import STEADY_LEADER, Cluster
 from harness.faults import ALLOCATE, Fault
 from harness.membership import ids
-from harness.programs import etcdctl, run
+from harness.programs import etcdctl
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
 
@@ -98,7 +98,7 @@ def new_leaders_spare_a_full_member():
 def beside_a_damaged_log():
     with Cluster(ETCD, 3, ["--scrub-interval=2s", "--auto-repair=off"]) as cluster:
         first, second, sick = cluster.members
-        version = 'version="%s"}' % run(ETCD, "--version").stdout.split("Coracle Version: ")[1].split()[0]
+        version = 'version="%s"}' % foreign.release_of(ETCD)
         wait_for(lambda: sum(value for name, value in first.metrics().items()
                              if "build_info" in name and name.endswith(version)) == 3, "it knows all versions")
         for value in "precious", "later":
