@@ -15,5 +15,5 @@ def check_machine():
     can_delegate = Path("/sys/fs/cgroup/cgroup.controllers").exists() and Path("/run/systemd/system").exists()
     if not (can_delegate or os.access("/sys/fs/cgroup/memory", os.W_OK)) or platform.machine() != "x86_64":
         skip("the container runtime needs x86-64, and cgroup v1 or systemd")
-    if any(path.resolve().parts[1] in ("var", "run", "opt") for path in (ROOT, STORE)):
-        skip("the container runtime's host hides /var, /run and /opt")
+    if any(path.resolve().parts[1] in ("var", "run") for path in (ROOT, STORE)):
+        skip("the container runtime's host hides /var and /run")

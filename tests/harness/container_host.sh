@@ -35,7 +35,7 @@ make_mounts() {
     mount --bind "$node/var" /var
     ln -s /run /var/run
     mount -t overlay -o "lowerdir=/etc,upperdir=$node/etc,workdir=$node/etc-work" none /etc
-    for folder in /run /opt /usr/libexec /dev/shm; do mount -t tmpfs none $folder; done
+    for folder in /run /usr/libexec /dev/shm; do mount -t tmpfs none $folder; done
     mount --bind /dev/null /dev/kmsg
     mount --bind /proc/sys /proc/sys
     mount --bind /proc/sys/net /proc/sys/net
