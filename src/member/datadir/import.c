@@ -6,7 +6,6 @@
 #include "datadir/placeholder.h"
 #include "datadir/remedy.h"
 #include "io/marker.h"
-#include "revlog/revision_key.h"
 #include "state/ids.h"
 #include "state/snapshot_load.h"
 #include "wal/snap_file.h"
@@ -256,19 +255,6 @@ static bool is_just_restored(const struct import *self, const struct source *sou
     return source->snap.snapshot.index == self->index && source->snap.snapshot.term == 1;
 }
 
-/* The revision of the change without a key with which a restore has ended the file; 0: none. */
-static int64_t bump_of_restore(const struct import *self, const struct source *source)
-{
-    struct bytes key, value;
-    struct revision_key at;
-    bool found;
-    if (!is_just_restored(self, source) ||
-        bolt_bucket_last(&source->file, BYTES_LIT("key"), &key, &value, &found, NULL).code ||
-        !found || value.len || !revision_key_read(key, &at))
-        return 0;
-    return at.main == source->facts.scheduled ? at.main : 0;
-}
-
 static err find_members(const struct import *self, struct source *source)
 {
     const struct raft_snapshot *snapshot = &source->snap.snapshot;
@@ -360,8 +346,9 @@ static err build(struct import *self, struct source *source, struct index_lag *l
                                   .log = source->replays ? self->log : NULL,
                                   .lag = lag,
                                   .is_v2_backup = source->facts.is_v2_backup,
-                                  .bumped_revision = bump_of_restore(self, source),
                                   .v2_store_index = snapshot->index};
+    if (is_just_restored(self, source))
+        staged.bumped_revision = snapshot_pending_bump(&source->file);
     if (source->replays || snapshot->index == self->index)
         staged.v2_store = snapshot->data;
     staged.build.index = self->index;

@@ -2,6 +2,7 @@
 
     default_test.py ETCD [CASE...]
 """
+import lzma
 import os
 import re
 import shlex
@@ -12,6 +13,7 @@ from pathlib import Path
 from common import files_in
 from harness import membership
 from harness.client import post, wait_leader, wait_same
+from harness.kept import DATA
 from harness.origins import Stopped, etcd_tools, shown, wait_one_history, write
 from harness.programs import etcdctl, run
 from harness.snapshots import Restored, Tools
@@ -154,6 +156,24 @@ def etcds_tool_gives_the_same_hash():
             os.replace(saved, snapshot)
 
 
+def a_file_that_ends_with_two_bumps_gives_one_hash():
+    """Without a further bump. etcd forgets the first one only if it has still to compact."""
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        member, = cluster.members
+        compacted, pending = Path(cluster.dir, "compacted.db"), Path(cluster.dir, "pending.db")
+        compacted.write_bytes(lzma.decompress((DATA / "two-bumps-1.db.xz").read_bytes()))
+        theirs = [etcd_tools().utl, "snapshot", "restore"]
+        restore(theirs, compacted, member, "--bump-revision=1000", "--mark-compacted")
+        shutil.copy(Path(member.dir, "member/snap/db"), pending)
+        for snapshot in compacted, pending:
+            hashes = set()
+            for command in COMMANDS["etcdutl"], theirs:
+                restore(command, snapshot, member, "--bump-revision=0", "--skip-hash-check")
+                hashes.add((write(member.start(), 1), post(member, "maintenance/hashkv")["hash"]))
+                member.stop()
+            assert len(hashes) == 1, (snapshot, hashes)
+
+
 def a_second_restore_passes_the_first():
     """The manual's command, twice for one file, and the second time on only two hosts."""
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
@@ -266,7 +286,7 @@ def names_stay_text():
 
 if __name__ == "__main__":
     run_cases([every_command_bumps_unless_told, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
-               etcd_gives_the_same_hash, etcds_tool_gives_the_same_hash,
+               etcd_gives_the_same_hash, etcds_tool_gives_the_same_hash, a_file_that_ends_with_two_bumps_gives_one_hash,
                etcds_data_counts_too, a_chosen_bump_that_is_too_small_is_named,
                a_bump_that_cannot_be_checked_is_named, one_host_repeats_the_restore, a_standby_is_named, names_stay_text],
               only=sys.argv[2:], at_once=3)
