@@ -286,12 +286,9 @@ def data_rots(cluster, prometheus):
 
 
 def another_cluster_calls(cluster, prometheus):
-    with prometheus.fires("EtcdOtherClusterCalls"):
-        stranger = Cluster(ETCD, 1, token="another")
-        caller, = stranger.members
-        caller.flags = ["--initial-cluster", f"{caller.name}={caller.peer_url},lost={cluster.members[0].peer_url}"]
-        caller.start()
-    stranger.stop()
+    """Only a caller that has had a leader counts."""
+    with Cluster(ETCD, 1, token="another") as stranger, prometheus.fires("EtcdOtherClusterCalls"):
+        ctl(stranger.members[0], "member", "add", "lost", "--learner", "--peer-urls", cluster.members[0].peer_url)
 
 
 def majority_is_founded_again(cluster, prometheus):
