@@ -348,7 +348,7 @@ static err build(struct import *self, struct source *source, struct index_lag *l
                                   .is_v2_backup = source->facts.is_v2_backup,
                                   .v2_store_index = snapshot->index};
     if (is_just_restored(self, source))
-        staged.bumped_revision = snapshot_pending_bump(&source->file);
+        staged.bumped_revision = snapshot_pending_bump(&source->file, &source->facts);
     if (source->replays || snapshot->index == self->index)
         staged.v2_store = snapshot->data;
     staged.build.index = self->index;

@@ -30,18 +30,16 @@ err restored_init(struct restored *self, const struct founding *founding, uint64
 }
 
 static err fill(const struct restored *self, struct storage_build *build,
-                const struct bolt_file *file, int64_t bumped_revision, struct bolt_fault *fault)
+                const struct bolt_file *file, struct bytes v2_store, struct bolt_fault *fault)
 {
     struct mvcc_store *store = storage_build_store(build);
-    struct snapshot_facts facts;
-    TRY(snapshot_facts_read(file, &facts, fault));
     TRY(storage_build_load(build, file, true, fault));
     TRY(snapshot_load_members(self->founding->members, store));
-    if (bumped_revision)
-        TRY(storage_build_bump(build, bumped_revision));
-    if (facts.v2_store.len) {
+    if (self->bumped_revision)
+        TRY(storage_build_bump(build, self->bumped_revision));
+    if (v2_store.len) {
         TRY(storage_build_open_store(build));
-        if (v2_store_load_tree(facts.v2_store, store).code)
+        if (v2_store_load_tree(v2_store, store).code)
             return ERR_CORRUPT;
     }
     return storage_build_end(build, TERM, self->snapshot.conf_state);
@@ -52,15 +50,17 @@ err restored_make_store(struct restored *self, struct storage_build_config confi
 {
     struct log_metadata *metadata = &self->metadata;
     struct storage_build *build;
+    struct snapshot_facts facts;
     TRY(origin_of_file(file, self->bump_revision, &metadata->origin));
-    int64_t bumped_revision =
-        self->bump_revision ? metadata->origin.revision : snapshot_pending_bump(file);
+    TRY(snapshot_facts_read(file, &facts, fault));
+    self->bumped_revision =
+        self->bump_revision ? metadata->origin.revision : snapshot_pending_bump(file, &facts);
     config.index = self->snapshot.index;
-    config.omits_bumps = bumped_revision != 0;
+    config.omits_bumps = self->bumped_revision != 0;
     config.owner = (struct segment_owner){metadata->cluster_id, metadata->member_id};
     config.mark = (struct store_mark){metadata->log_id, metadata->origin};
     TRY(storage_build_begin(&config, &build));
-    err e = fill(self, build, file, bumped_revision, fault);
+    err e = fill(self, build, file, facts.v2_store, fault);
     storage_build_free(build);
     return e;
 }

@@ -14,6 +14,7 @@ struct restored {
     struct arena *arena;
     uint64_t bump_revision;
     struct log_metadata metadata; /* its origin is set by restored_make_store */
+    int64_t bumped_revision; /* likewise: by this restore, or the file's pending one; 0: none */
     struct wal_snapshot snapshot; /* the log's record of the store */
 };
 

@@ -134,17 +134,15 @@ err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret
     return OK;
 }
 
-int64_t snapshot_pending_bump(const struct bolt_file *file)
+int64_t snapshot_pending_bump(const struct bolt_file *file, const struct snapshot_facts *facts)
 {
-    struct snapshot_facts facts;
     struct bytes key, value;
     struct revision_key at;
     bool found;
-    if (snapshot_facts_read(file, &facts, NULL).code ||
-        bolt_bucket_last(file, BYTES_LIT("key"), &key, &value, &found, NULL).code || !found ||
+    if (bolt_bucket_last(file, BYTES_LIT("key"), &key, &value, &found, NULL).code || !found ||
         value.len || !revision_key_read(key, &at))
         return 0;
-    return at.main == facts.scheduled && facts.finished < facts.scheduled ? at.main : 0;
+    return at.main == facts->scheduled && facts->finished < facts->scheduled ? at.main : 0;
 }
 
 /* ── Entries ────────────────────────────────────────────────────────────────────────────────── */

@@ -38,9 +38,9 @@ struct snapshot_facts {
 /* The bytes in *ret_facts point into the file. */
 MUST err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret_facts,
                              struct bolt_fault *fault);
-/* The revision of the bump that ends the file, if its compaction is still to come; else 0. Only
- * that compaction makes etcd forget earlier bumps. */
-int64_t snapshot_pending_bump(const struct bolt_file *file);
+/* The revision of the bump that ends the file, if its compaction is still to come; else 0. That
+ * compaction drops earlier bumps, so a restore and an import of this file omit them. */
+int64_t snapshot_pending_bump(const struct bolt_file *file, const struct snapshot_facts *facts);
 /* For a snapshot that comes entry by entry, and is said to be of this index.
  * Fails: ERR_CORRUPT if the entry is a malformed fact or names a later index; ERR_UNSUPPORTED if it
  * names a version that is too new. */

@@ -400,9 +400,8 @@ static err add_keys(struct restoring *self)
 {
     AUTO(kept_changes_done) struct kept_changes changes;
     const struct rewrite_options options = {.data_dir = self->unfinished, .changes = &changes};
-    int64_t bumped = self->options->bump_revision ? self->restored.metadata.origin.revision : 0;
     uint64_t before, after;
-    TRY(kept_changes_find(&changes, &self->file.bolt, bumped));
+    TRY(kept_changes_find(&changes, &self->file.bolt, self->restored.bumped_revision));
     return rewrite_run(&options, self->arena, &before, &after, self->ret_reason);
 }
 

@@ -157,7 +157,7 @@ def etcds_tool_gives_the_same_hash():
 
 
 def a_file_that_ends_with_two_bumps_gives_one_hash():
-    """Without a further bump. etcd forgets the first one only if it has still to compact."""
+    """Without a further bump. The first one is dropped only if the compaction is still to come."""
     with Stopped(ETCD) as cluster, cluster.logs_on_failure():
         member, = cluster.members
         compacted, pending = Path(cluster.dir, "compacted.db"), Path(cluster.dir, "pending.db")
@@ -167,7 +167,7 @@ def a_file_that_ends_with_two_bumps_gives_one_hash():
         shutil.copy(Path(member.dir, "member/snap/db"), pending)
         for snapshot in compacted, pending:
             hashes = set()
-            for command in COMMANDS["etcdutl"], theirs:
+            for command in COMMANDS["etcdutl"], [*COMMANDS["etcdutl"], "--for-etcd"], theirs:
                 restore(command, snapshot, member, "--bump-revision=0", "--skip-hash-check")
                 hashes.add((write(member.start(), 1), post(member, "maintenance/hashkv")["hash"]))
                 member.stop()
