@@ -28,6 +28,7 @@ from harness.waiting import PATIENCE_S, wait_for
 
 REMEDY = re.compile(r"\b(restore (it )?again|move|remove|replace|put .* back|give|set|start (it|them|the member) with)\b", re.I)
 DIFFERENT_DATA = "members began with different data"
+OTHER_CLUSTER = "request cluster ID mismatch"
 FILE_CALLS = ("mkdirat", "pwritev64", "fallocate64", "ftruncate64", "fsync", "fdatasync", "renameat", "unlinkat")
 WRITES_MAX = 12  # a starting member's later writes only fill spare files with zeros
 
@@ -64,6 +65,7 @@ class Start:
     program = None  # that has run before; None: ours
     alone = False  # the victim starts without the others, and they join it
     restores = False
+    forgotten_says = DIFFERENT_DATA  # a host with its old files, or with none
     first_flags = []
 
     def __init__(self, hosts, past):
@@ -113,8 +115,9 @@ class Backup(Force):
 
 
 class Restore(Start):
-    """With the old token, so the members have their old IDs."""
+    """Its bump gives the members new IDs."""
     restores = True
+    forgotten_says = OTHER_CLUSTER
 
     def prepare(self, member):
         pass
@@ -129,7 +132,15 @@ class RestoreFolder(Restore):
         return [self.hosts.etcdctl, "restore", "--config", os.devnull, "--backup-dir", backup, *self.hosts.identity(member)]
 
 
-class RestoreByEtcd(Restore):
+class RestoreUnbumped(Restore):
+    """With the old token, so the members have their old IDs."""
+    forgotten_says = DIFFERENT_DATA
+
+    def tool(self, member, snapshot):
+        return [*super().tool(member, snapshot), "--bump-revision=0"]
+
+
+class RestoreByEtcd(RestoreUnbumped):
     def tool(self, member, snapshot):
         return [debian_etcdctl(), "snapshot", "restore", snapshot, *self.hosts.identity(member)]
 
@@ -150,8 +161,8 @@ class Export(Start):
 
 
 WAYS = {"start": Start, "force": Force, "copy": Copy, "move": Move, "backup": Backup, "restore": Restore,
-        "restore-folder": RestoreFolder, "restore-by-etcd": RestoreByEtcd, "take-over-3.4": TakeOver34,
-        "take-over-3.7": TakeOver37, "export": Export}
+        "restore-folder": RestoreFolder, "restore-unbumped": RestoreUnbumped, "restore-by-etcd": RestoreByEtcd,
+        "take-over-3.4": TakeOver34, "take-over-3.7": TakeOver37, "export": Export}
 
 # ── Mistakes ─────────────────────────────────────────────────────────────────────────────────────
 
@@ -218,21 +229,21 @@ class Cell:
         self.hosts.verify(self.others)
         self.hosts.write(1, self.others[0])
 
-    def try_start(self, by_peers=False):
+    def try_start(self, by_peers=False, says=DIFFERENT_DATA):
         """Whether the victim serves. by_peers: only the other members can reveal the mistake, so the victim opens its
-        files before it refuses."""
+        files before it refuses. says: what it logs if it refuses and keeps running."""
         victim = self.victim
         before, since = data_of(victim), victim.log_size()
         victim.start()
-        wait_for(lambda: not victim.alive() or victim.log_lines(DIFFERENT_DATA, since=since) or victim.healthy(),
+        wait_for(lambda: not victim.alive() or victim.log_lines(says, since=since) or victim.healthy(),
                  lambda: "the victim serves or refuses; " + self.hosts.log_tails())
-        if victim.alive() and not victim.log_lines(DIFFERENT_DATA, since=since):
+        if victim.alive() and not victim.log_lines(says, since=since):
             self.hosts.verify([victim])
             return True
         if victim.alive() and not victim.log_lines('"fatal"', since=since):
             assert not victim.healthy()
             victim.stop()
-            line = victim.wait_for_log(DIFFERENT_DATA, since=since)
+            line = victim.wait_for_log(says, since=since)
         else:
             victim.wait_exit(1)
             line = victim.wait_for_log('"fatal"', since=since)
@@ -241,7 +252,8 @@ class Cell:
         reason = " ".join(str(value) for line in lines for name, value in json.loads(line).items()
                           if name not in ("level", "ts", "caller"))
         print("    refused:", reason)
-        assert REMEDY.search(reason), "no remedy in: " + reason
+        names_its_page = json.loads(line).get("problem") == "cluster-id"  # its remedy depends on the cause
+        assert REMEDY.search(reason) or names_its_page, "no remedy in: " + reason
         changed = dict(data_of(victim).items() ^ before.items())
         assert by_peers or not changed, "the refusal has changed %s" % sorted(changed)
         return False
@@ -255,7 +267,8 @@ class Cell:
                 copy({"old": "%s/%s.%s" % (self.past.old, victim.name, kind), "nowhere": self.right + "/nothing",
                       "other": self.others[0].dir if kind == "data" else self.others[0].wal}[source], target)
         self.start_others()
-        if not self.try_start(by_peers=mistake in ("old-both", "no-files")):
+        is_forgotten = mistake in ("old-both", "no-files")
+        if not self.try_start(is_forgotten, self.way.forgotten_says if is_forgotten else DIFFERENT_DATA):
             assert mistake != "none"
             victim.take(self.right)
             victim.start()
@@ -382,9 +395,9 @@ class Table:
 
 def kill_rows():
     """A copy or a move is made by cp and mv, and its start is that of the row "start". A restore from a folder
-    writes as the row "restore" does. etcd's tool is not ours."""
+    or without a bump writes as the row "restore" does. etcd's tool is not ours."""
     steps = ["%s/kill-tool" % way for way in ("backup", "restore", "export")]
-    steps += ["%s/kill-start" % way for way in WAYS if way not in ("copy", "move", "restore-folder")]
+    steps += ["%s/kill-start" % way for way in WAYS if way not in ("copy", "move", "restore-folder", "restore-unbumped")]
     return ["%s/%s" % row for row in itertools.product(steps, FILE_CALLS)]
 
 
