@@ -30,15 +30,17 @@ class Journal:
 
     def call(self, function, *args, wished_s=0.0, **named):
         """(answer, ""), or (None, what is known of a write: ? or !). wished_s: a short deadline. Past
-        it a server says CANCELLED, which comes first where this process has been held up."""
+        it etcd says CANCELLED, and Coracle UNKNOWN for a write that must not be repeated. That answer
+        comes first where this process has been held up."""
         begin = time.monotonic()
         try:
             return function(*args, **named), ""
         except (grpc.RpcError, etcd3.exceptions.Etcd3Exception) as e:
             cause = e if isinstance(e, grpc.RpcError) else e.__context__
             code = cause.code()
+            by_server = code == grpc.StatusCode.CANCELLED or cause.details() == "context deadline exceeded"
             late = wished_s and (code == grpc.StatusCode.DEADLINE_EXCEEDED or (
-                code == grpc.StatusCode.CANCELLED and time.monotonic() - begin >= wished_s))
+                by_server and time.monotonic() - begin >= wished_s))
             with self.lock:
                 self.failed["wished" if late else "%s: %s" % (code.name, cause.details())] += 1
             return None, "!" if code in REFUSED else "?"
