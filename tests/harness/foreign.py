@@ -37,7 +37,7 @@ KUBERNETES = "kubernetes-server=1.34.3"
 SEAWEEDFS = "seaweedfs=4.18"
 MINIO = "minio-server=2025.01.20.14.49.07"
 HELM = "kubernetes-helm=3.19"
-PREVIOUS_COMMIT = "730cf17"  # of the previous release, 0.8.0
+PREVIOUS_COMMIT = "557d77c"  # of the previous release, 0.9.0
 PREVIOUS = "coracle-" + PREVIOUS_COMMIT
 
 # build(folder) fills an empty folder; `result` is the path in it that tests use; `key` returns bytes to hash.

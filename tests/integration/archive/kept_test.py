@@ -25,6 +25,7 @@ TOOLS, BACKUP = Tools(*sys.argv[1:4]), sys.argv[4]
 KEPT = kept.DATA / "archive-1"
 SPANS = [(1, "restorable", 2, 5), (1, "gap", 6, 6), (1, "restorable", 7, 8)]
 MERGED_MOMENTS = {5: "2026-12-26T23:22:51.461828+00:00", 11: "2026-12-27T00:22:52.657370+00:00"}
+QUIET_MOMENT = "2027-01-09T03:07:40+00:00"  # of archive-1-last-sight: after its last write, and before its last note
 LARGE = b"." * (1 << 20)
 # As (key, value, create revision, mod revision, version, lease).
 KEYS = {
@@ -91,6 +92,13 @@ def promise_still_holds():
         check_restore(TOOLS, archive, revision, [put_of(put) for put in range(2, revision + 1)], "--rev", revision)
     os.remove(archive.files("bases")[0])
     assert "timeline 1 has lost the bases" in archive.run("verify", "--max-age=0", status=1).stderr
+
+
+def a_last_sight_covers_a_quiet_moment():
+    archive = copy("archive-1-last-sight")
+    assert archive.spans() == [(1, "restorable", 2, 3)]
+    archive.run("verify", "--max-age=0")
+    check_restore(TOOLS, archive, 3, [put_of(2), put_of(3)], "--time", QUIET_MOMENT)
 
 
 def an_encrypted_archive_goes_on_and_is_merged():
@@ -179,6 +187,6 @@ def foreign_and_missing():
 if __name__ == "__main__":
     if "--record" in sys.argv:
         record()
-    run_cases([stays_readable, merged_stays_readable, promise_still_holds, damage_is_named, every_object_is_verified,
-               foreign_and_missing, an_encrypted_archive_goes_on_and_is_merged])
+    run_cases([stays_readable, merged_stays_readable, promise_still_holds, a_last_sight_covers_a_quiet_moment,
+               damage_is_named, every_object_is_verified, foreign_and_missing, an_encrypted_archive_goes_on_and_is_merged])
     leave()

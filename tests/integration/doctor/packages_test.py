@@ -92,6 +92,7 @@ def edited_settings_raise_no_question(network, work):
     for earlier in with_conffiles(make_previous_deb(work, "0.4")), make_previous_deb(work, "0.9"):
         host = new_host(network)
         host.sh(DPKG + earlier)
+        host.sh("rm /etc/etcd/backup.secrets")  # as up to 0.8.0
         host.sh("echo ETCD_LOG_LEVEL=warn >>%s; echo BACKUP_KEEP=3 >>/etc/etcd/backup.conf" % CONF)
         start(host)
         before = host.sh("cksum /etc/etcd/*.conf")

@@ -32,7 +32,7 @@ def replace(member, snapshot, tools=OURS):
     """With the token of the settings, which only a restore without a bump keeps. Returns what it has said."""
     return run(tools.ctl, "restore", "--config=/dev/null", "--set-aside", "--backup-dir", snapshot, "--name", member.name,
                "--data-dir", member.dir, "--initial-cluster", member.cluster.initial_cluster(),
-               "--initial-advertise-peer-urls", member.peer_url, *["--bump-revision=0"] * (tools is OURS),
+               "--initial-advertise-peer-urls", member.peer_url, "--bump-revision=0",
                environment={"ETCD_INITIAL_CLUSTER_TOKEN": member.cluster.token}).stderr
 
 

@@ -27,7 +27,7 @@ from harness.waiting import PATIENCE_S, wait_for
 RELEASES = {"cedb421": "format-1", "8ee299e": "format-1-users", "14e6a3c": "format-1-origin",
             "b46ba1e": "format-1-history", "6631ab3": "format-1-0.4.0", "9ad6997": "format-1-0.5.0",
             "8e56dcf": "format-1-0.6.0", "8dfdf80": "format-1-0.6.1", "3c01424": "format-1-0.7.0",
-            "730cf17": "format-1-0.8.0"}
+            "730cf17": "format-1-0.8.0", "557d77c": "format-1-0.9.0"}
 HISTORY_IDS = {"format-1-history": 0x913547efd4358473}
 FLAGS = ["--enable-v2", "--bcrypt-cost=4"]
 PASSWORDS = {"root": "root's", "reader": "pässword", "writer": "changed"}

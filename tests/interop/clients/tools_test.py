@@ -183,7 +183,7 @@ def only_the_quotas_alarm_ends_by_itself():
 
 
 def others_apply_the_quotas_alarm():
-    """Its entry has a field that only this release knows."""
+    """Its entry has a field that etcd does not know."""
     with running([ETCD, foreign.previous(), foreign.etcd("3.7")]) as client:
         others = [Client(member) for member in client.member.cluster.members[1:]]
         revision = fill(client, lambda n: b"k")
