@@ -6,7 +6,7 @@
 #include "doctor/findings.h"
 
 /* The oldest release that this one may run beside. Any patch release of it will do. */
-#define OLDEST_PEER_RELEASE "0.8.0"
+#define OLDEST_PEER_RELEASE "0.9.0"
 
 enum host_clock { HOST_CLOCK_UNKNOWN, HOST_CLOCK_SYNCHRONISED, HOST_CLOCK_ADRIFT };
 

@@ -49,7 +49,7 @@ series_of() { echo "$1" | awk -F . '{ print $1 * 1000 + $2 }'; }
 
 # As `etcd doctor --preflight` does. It stops no restore, no lone member, and no image on the way to that release.
 check_upgrade_path() {
-    oldest_peer=0.8.0
+    oldest_peer=0.9.0
     [ -z "$RESTORE_ID" ] || [ -n "$HAS_RUN" ] || return 0
     [ "$(echo "$members" | wc -l)" -gt 1 ] || return 0
     image=$(etcd --version | sed -n 's/^Coracle Version: //p')
