@@ -27,8 +27,7 @@ from ..module_utils.host import DOWNLOAD, Failure, Host, Result
 # The member's settings that bear on what its entries do.
 KEPT_SETTINGS = ("name", "quota-backend-bytes", "max-request-bytes", "enable-v2", "cluster-version-max",
                  "max-learners")
-# The restore raises the revision. It is a variable, because 0.8.0 rejects the flag.
-KEEP_REVISION = "ETCD_FORCE_NEW_CLUSTER_BUMP_AMOUNT=0"
+KEEP_REVISION = "ETCD_FORCE_NEW_CLUSTER_BUMP_AMOUNT=0"  # the restore raises it
 ISOLATED = ("unshare", "--net", "env", "-i")
 
 

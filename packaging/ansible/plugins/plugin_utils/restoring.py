@@ -170,9 +170,7 @@ def choose_survivor(cluster: Cluster) -> Result:
     try:
         return {"host": cluster.run("etcdutl", "newest", stdin="\n".join(lines)).stdout.strip(), "report": told}
     except Failure as refusal:
-        is_old = "unknown command" in str(refusal)
-        advice = "Install Coracle 0.9.0 or later on the control node, or name" if is_old else "Name"
-        raise Failure(" ".join([f"{refusal}\n{advice} a host in coracle_survivor.", *told])) from refusal
+        raise Failure(" ".join([f"{refusal}\nName a host in coracle_survivor.", *told])) from refusal
 
 
 def survivor_snapshot(cluster: Cluster) -> Path:

@@ -45,8 +45,6 @@ replaced_folders() {
 newest_folder() (
     found=$(replaced_folders) || { echo "$found" && exit 1; }
     [ "$(echo "$found" | wc -l)" != 1 ] || { echo "${found%% *}" && exit; }
-    etcdutl newest --help 2>/dev/null | grep -q 'etcdutl newest' ||
-        { echo "this image cannot compare folders; take 0.9.0 or later, or name a Pod: restore.undo=$RESTORE_UNDO@POD" && exit 1; }
     newest=$(echo "$found" | etcdutl newest 2>&1) || { echo "${newest#Error: }; name a Pod: restore.undo=$RESTORE_UNDO@POD" && exit 1; }
     echo "$newest"
 )
