@@ -19,6 +19,11 @@ KEYS = [b"\0", b"a", b"a\0", b"ab", b"b", b"c", b"d", b"\xff"]
 GRANTS_MAX = 12
 
 
+def names_a_key(txn):
+    return bool(txn["compare"]) or any("request_txn" not in op or names_a_key(op["request_txn"])
+                                       for op in txn["success"] + txn["failure"])
+
+
 class Requests:
     def __init__(self, rng):
         self.rng = rng
@@ -57,8 +62,8 @@ class Requests:
     def txn(self, depth=0):
         txn = {"compare": [dict(self.span(), version=0) for _ in range(self.pick([0, 1]))],
                "success": self.operations(depth), "failure": self.operations(depth)}
-        # Anybody may send an empty transaction, but etcd refuses it if an old JWT comes with it.
-        return txn if depth or any(txn.values()) else self.txn()
+        # With an old JWT, the servers differ on one that names no key (docs/reference/differences.md).
+        return txn if depth or names_a_key(txn) else self.txn()
 
     def grant(self):
         role = self.role()
