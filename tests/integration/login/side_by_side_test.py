@@ -25,8 +25,8 @@ def names_a_key(txn):
 
 
 class Requests:
-    def __init__(self, rng):
-        self.rng = rng
+    def __init__(self, rng, uses_jwt):
+        self.rng, self.uses_jwt = rng, uses_jwt
         self.pick = rng.choice
         self.grants = collections.defaultdict(list)
 
@@ -63,7 +63,7 @@ class Requests:
         txn = {"compare": [dict(self.span(), version=0) for _ in range(self.pick([0, 1]))],
                "success": self.operations(depth), "failure": self.operations(depth)}
         # With an old JWT, the servers differ on one that names no key (docs/reference/differences.md).
-        return txn if depth or names_a_key(txn) else self.txn()
+        return txn if depth or not self.uses_jwt or names_a_key(txn) else self.txn()
 
     def grant(self):
         role = self.role()
@@ -168,8 +168,7 @@ class Side:
         return answer._replace(message=comparable(answer.message))
 
 
-def compare(ours, theirs, rng, count):
-    requests = Requests(rng)
+def compare(ours, theirs, requests, count):
     seen = collections.Counter()
     planned = requests.opening()[::-1]
     for number in range(count):
@@ -201,7 +200,7 @@ def main():
         for tokens in "--auth-token-ttl=86400", "--auth-token=jwt,sign-method=HS256,ttl=24h,priv-key=" + secret.name:
             flags = [CHEAP_PASSWORDS, tokens, "--log-level=error", "--unsafe-no-fsync"]
             with Cluster(options.etcd, flags=flags) as ours, Cluster(etcd, flags=flags) as theirs:
-                compare(Side(ours), Side(theirs), rng, options.requests // 2)
+                compare(Side(ours), Side(theirs), Requests(rng, "=jwt" in tokens), options.requests // 2)
 
 
 if __name__ == "__main__":
