@@ -12,12 +12,12 @@ WRITE, SYNC, ALLOCATE, FETCH = 1, 2, 4, 8
 FAILS, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE = range(1, 7)
 LAYOUT = struct.Struct("=IIIiII64s" + "IIIiiI" + "IIQQQQ" + "8x16384x")
 AT_NEW_STACK = 1000
-OFFSETS = {"stall": 0, "fail": 4, "fail_with": 8, "spare": 12, "met": 16, "stalled": 20,
+OFFSETS = {"stall": 0, "fail": 4, "fail_with": 8, "spare": 12, "met": 16, "stalled": 20, "part": 24,
            "blow": 88, "blow_how": 92, "blow_with": 96, "blow_spare": 100,
            "blow_count": 104, "blow_struck": 108, "forgotten": 112, "told": 116, "device": 120,
            "inode": 128, "from": 136, "to": 144, "stack": 152}
 CODES = {"spare": "=i", "blow_spare": "=i", "blow_count": "=i", "device": "=Q", "inode": "=Q", "from": "=Q", "to": "=Q",
-         "stack": "=Q"}
+         "stack": "=Q", "part": "=64s"}
 
 
 def calls_of(library):

@@ -177,18 +177,22 @@ def a_majority_waits_for_the_operator():
         assert force(cluster, leader) == revision
 
 
-def promote_unapplied(leader, voter, learner, callers):
-    """Both others apply the promotion. The leader's store is stalled, and the write before fills its buffer."""
+def promote_unapplied(leader, voter, learner, disks, callers):
+    """Both others apply the promotion. The leader's store is stalled, and the write before fills its buffer.
+
+    A leader judges a promotion only if it has applied all that is committed, so the voter holds both entries back.
+    It still answers heartbeats, or the leader would lose its quorum while the large write travels."""
     def await_logged(call, size):
         before = learner.metric("etcd_disk_wal_write_bytes_total")
         callers.submit(*call)
         wait_for(lambda: learner.metric("etcd_disk_wal_write_bytes_total") >= before + size, "the learner has the entry")
     learner_id = membership.id_of(voter, learner)
-    freeze(voter)  # a leader judges a promotion only if it has applied all that is committed
+    disks[voter].set(part=b"/wal/", stall=faults.SYNC)
     await_logged([attempt, Client(leader).put, b"large", bytes(TAIL_BYTES)], TAIL_BYTES)
     promote = functools.partial(membership.ctl, leader, "member", "promote", learner_id)
     await_logged([membership.settled, promote, "it is promoted", lambda: True], 100)
-    voter.signal(signal.SIGCONT)
+    disks[leader].set(part=b"/store/", stall=faults.WRITE)
+    disks[voter].clear()
     for member in voter, learner:
         member.wait_for_log("promote member")
 
@@ -197,14 +201,13 @@ def a_deposed_leader_has_not_applied_a_promotion():
     """It takes itself and the rolled-back member for all voters, while the promoted one holds a newer write."""
     flags = ["--election-timeout=5000", "--strict-reconfig-check=false", "--max-request-bytes=%d" % (2 * TAIL_BYTES)]
     with Stopped(ETCD, 2, flags) as cluster, cluster.logs_on_failure(), ThreadPoolExecutor() as callers:
-        stores = {member: faults.Fault(member, LIBRARY, "/store/") for member in cluster.members}
+        disks = {member: faults.Fault(member, LIBRARY) for member in cluster.members}
         leader = start_settled(cluster)
         reverted, = (m for m in cluster.members if m is not leader)
         promoted = membership.add_learner(cluster, "promoted", ETCD, "--learner-role=wait").start()
         promoted.wait_for_log("published local member")
         copy_live(reverted)
-        stores[leader].set(stall=faults.WRITE)
-        promote_unapplied(leader, reverted, promoted, callers)
+        promote_unapplied(leader, reverted, promoted, disks, callers)
         freeze(leader)
         assert not leader.log_lines("promote member")
         revision = write(wait_leader([reverted, promoted]), 1, b"acknowledged")
@@ -215,7 +218,7 @@ def a_deposed_leader_has_not_applied_a_promotion():
         reverted.wait_for_log(ROLLED_BACK)
         wait_for(lambda: leader.log_lines("steps down") or not is_marked(reverted), "the two have tried to go on")
         assert is_marked(reverted), "they have committed entries in place of the acknowledged write"
-        stores[leader].clear()
+        disks[leader].clear()
         promoted.signal(signal.SIGCONT)
         assert wait_whole(cluster.members) == revision
         assert {shown(member) for member in cluster.members} == {(revision, b"acknowledged")}
