@@ -40,20 +40,39 @@ def hold_cleaning(member):
 
 
 def wait_written(member, revision):
-    """Until that put is in the store's files. A stop leaves a checkpoint only if the last change is there."""
+    """Until that put is in the store's files. Returns value_at()."""
     def is_written():
         with contextlib.suppress(AssertionError, FileNotFoundError):
             return value_at(member, revision)
-    wait_for(is_written, "revision %d is in the store's files" % revision)
+    return wait_for(is_written, "revision %d is in the store's files" % revision)
 
 
 def settle(client, members, megabytes=14):
-    """Writes until the members read all earlier changes from sealed files, and no longer from memory."""
+    """Writes until the members read all earlier changes from sealed files, and no longer from memory. Returns the
+    last revision."""
     for _ in range(megabytes):
         revision = client.put(b"~filler", bytes(1000000)).header.revision
     for member in members:
         wait_written(member, revision)
         wait_for(lambda member=member: len(store_files(member, "*.row")) >= 3, "three segments are sealed")
+    return revision
+
+
+def is_checkpointed(member, revision):
+    """Whether a start passes over that put. One that replays a damaged value rebuilds the store from the log."""
+    seq = put_at(member, revision)[2]
+    return any(int(Path(path).stem, 16) >= seq for path in store_files(member, "*.checkpoint"))
+
+
+def stop_with_checkpoint(member, revision):
+    """A stop writes a checkpoint after a megabyte of changes, but gives it up if the store is behind or slow."""
+    def stop_leaves_one():
+        if not member.alive():
+            member.start().wait_healthy()
+        member.stop()
+        return is_checkpointed(member, revision)
+    wait_written(member, revision)
+    wait_for(stop_leaves_one, "a stop leaves a checkpoint")
 
 
 def flip(path, offset, bit=0):
@@ -71,14 +90,19 @@ def flipped(path, offset, bit=0):
         flip(path, offset, bit)
 
 
+def put_at(member, revision):
+    """(file, offset of the value's last byte, seq) of what this revision has put."""
+    for path in store_files(member, "*.seg"):
+        data = Path(path).read_bytes()
+        for at, main, _, blob, length in damage.records(data):
+            if main == revision:
+                return path, blob + length - 1, int.from_bytes(data[at + 8:at + 16], "little")
+    raise AssertionError("no put of revision %d" % revision)
+
+
 def value_at(member, revision):
     """(file, offset) of the last byte of the value that this revision has put."""
-    for path in store_files(member, "*.seg"):
-        with open(path, "rb") as f:
-            for _, main, _, blob, length in damage.records(f.read()):
-                if main == revision:
-                    return path, blob + length - 1
-    raise AssertionError("no put of revision %d" % revision)
+    return put_at(member, revision)[:2]
 
 
 def row_at(member, revision):

@@ -150,8 +150,8 @@ def main():
         member = cluster.members[0]
         with Client(member) as client:
             model = fill(client, rng)
-            rot.settle(client, [member])
-        member.stop()  # leaves a checkpoint
+            last = rot.settle(client, [member])
+        rot.stop_with_checkpoint(member, last)
         member.start().wait_healthy()
         reader = Reader(member, max(model))
         failed = set()

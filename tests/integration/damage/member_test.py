@@ -95,9 +95,8 @@ def a_value_of_a_long_list(member, client):
 
 def a_value_that_is_not_in_memory(member, client):
     revisions = [put(client, b"k%03d" % n, b"v" * 10000) for n in range(100)]
-    rot.settle(client, [member])
+    rot.stop_with_checkpoint(member, rot.settle(client, [member]))
     path, offset = rot.value_at(member, revisions[70])
-    member.stop()
     rot.flip(path, offset)
     member.start().wait_healthy()
     with open(path, "rb") as f:

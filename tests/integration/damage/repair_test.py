@@ -57,16 +57,8 @@ def follower_of(members):
     return next(member for member in members if member is not leader)
 
 
-def wait_in_file(member, revision):
-    """The path and the offset of the value."""
-    def written():
-        with contextlib.suppress(AssertionError, FileNotFoundError):
-            return rot.value_at(member, revision)
-    return wait_for(written, "the value is in a file")
-
-
 def flip_value(member, revision):
-    path, offset = wait_in_file(member, revision)
+    path, offset = rot.wait_written(member, revision)
     rot.flip(path, offset)
     return path
 
@@ -135,9 +127,8 @@ def a_write_needs_the_damaged_value():
         other = next(member for member in cluster.members if member is not sick)
         revision = put(other, b"k", VALUE)
         wait_same(cluster.members)
-        rot.wait_written(sick, put(other, b"large", bytes(1200000)))
-        sick.stop()  # it reads from its files after a start, and replays only what follows its checkpoint
-        sick.start().wait_healthy()
+        rot.stop_with_checkpoint(sick, put(other, b"large", bytes(1200000)))
+        sick.start().wait_healthy()  # it reads from its files now
         with repairing(sick):
             flip_value(sick, revision)
             wait_for(lambda: attempt(Client(other).txn, rpc.RequestOp(request_put=rpc.PutRequest(key=b"done", value=b"yes")),
@@ -159,7 +150,7 @@ def make_every_kind_of_file(members):
     for key in b"gone", b"gone", b"a", b"b", b"c":
         revision = put(members[0], key, bytes(100 if key == b"gone" else 1200000))
     for member in members:
-        wait_in_file(member, revision)  # else one write with the fillers would put them in a later segment
+        rot.wait_written(member, revision)  # else one write with the fillers would put them in a later segment
     for _ in range(18):
         revision = put(members[0], b"~filler", bytes(1000000))
     wait_for(lambda: all(rot.store_files(member, "*.checkpoint") for member in members), "checkpoints")
@@ -366,9 +357,8 @@ def the_others_are_no_majority():
         for _ in range(6):  # a start reads all of the newest segment
             last = put(sick, b"large", bytes(1000000))
         wait_same(cluster.members)
-        rot.wait_written(sick, last)
         away.stop()
-        sick.stop()  # with a checkpoint, so that no start needs the value
+        rot.stop_with_checkpoint(sick, last)
         sick.start().wait_healthy()
         flip_value(sick, revision)
         sick.wait_for_log(ASKS)

@@ -6,7 +6,6 @@ whatever others read meanwhile, and whatever has become of the bytes that it rep
 """
 import base64
 import contextlib
-import glob
 import json
 import os
 import struct
@@ -14,7 +13,7 @@ import subprocess
 import sys
 import urllib.request
 
-from harness import damage, http2 as hb
+from harness import http2 as hb, rot
 from harness.client import Client, b64, error_of, grpc, post, rpc
 from harness.cluster import Cluster, http_get
 from harness.contend import Contend
@@ -362,20 +361,6 @@ def many_operations(binary):
             "etcdserver: too many operations in txn request"
 
 
-def flip(member, key):
-    """One bit of the key's newest value, on the disk."""
-    for path in glob.glob(os.path.join(member.dir, "member/store/*/*.seg")):
-        with open(path, "r+b") as f:
-            data = f.read()
-            places = [blob + length - 1 for _, _, _, blob, length in damage.records(data)
-                      if data[blob:blob + 2 + len(key)] == b"\x0a%c" % len(key) + key]
-            if places:
-                f.seek(places[-1])
-                f.write(bytes([data[places[-1]] ^ 1]))
-                return
-    raise AssertionError("no record of %r" % key)
-
-
 def damage_lines(member):
     with open(member.log_path, errors="replace") as f:
         return [line for line in f if "bad bytes in the store" in line and line.endswith("\n")]
@@ -387,17 +372,12 @@ def damaged_values(binary):
     with Cluster(binary) as cluster:
         member = cluster.members[0]
         client = Client(member)
-        for n in range(3):
-            client.put(b"bad%d" % n, b"v" * 5000)
+        bad = [client.put(b"bad%d" % n, b"v" * 5000).header.revision for n in range(3)]
         client.put(b"bad3", b"v")
-        for n in range(200):
-            client.put(b"many%03d" % n, b"v" * 300)
-        for n in range(6):    # else it would lie in the segment that each start checks whole
-            client.put(b"more", b"v" * 1000000)
-        wait_for(lambda: glob.glob(os.path.join(member.dir, "member/store/*/*.row")), "a segment is sealed")
-        member.stop()
-        for key in (b"bad0", b"bad1", b"bad2", b"many100", b"many199"):
-            flip(member, key)
+        many = [client.put(b"many%03d" % n, b"v" * 300).header.revision for n in range(200)]
+        rot.stop_with_checkpoint(member, rot.settle(client, [member]))
+        for revision in *bad, many[100], many[199]:
+            rot.flip(*rot.value_at(member, revision))
         member.start()
         member.wait_healthy()
         client = Client(member)

@@ -136,16 +136,12 @@ def a_full_disk_prevents_the_jump():
 
 
 def damage_prevents_the_jump():
-    def has_checkpoint_beyond_the_value():
-        last_change = int(Path(rot.value_at(survivor, damaged)[0]).name.split("-")[1], 16)
-        return any(int(Path(path).stem, 16) > last_change for path in rot.store_files(survivor, "*.checkpoint"))
-
     with Stopped(ETCD, 3, ["--scrub-interval=0"]) as cluster, cluster.logs_on_failure():
         survivor = cluster.start().members[0]
         with Client(survivor) as client:
             damaged = client.put(b"old", b"x" * 1000).header.revision
             rot.settle(client, cluster.members, megabytes=20)
-        wait_for(has_checkpoint_beyond_the_value, "a checkpoint, without which the start finds and repairs the damage")
+        wait_for(lambda: rot.is_checkpointed(survivor, damaged), "a checkpoint holds the value")
         revision = write(survivor, 1)
         cluster.halt()
         rot.flip(*rot.value_at(survivor, damaged))

@@ -32,8 +32,9 @@ def prepared(members=1, flags=(), binary=ETCD):
         with Client(member) as client:
             client.put(b"old", OLD)
             if binary == ETCD:
-                rot.settle(client, [member])
-        member.stop()
+                rot.stop_with_checkpoint(member, rot.settle(client, [member]))
+            else:
+                member.stop()
         yield member
 
 
