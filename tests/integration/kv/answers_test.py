@@ -298,8 +298,7 @@ def long_list_among_short_ones(binary):
                                  "--duration=600", "--warm-up=0", "--connections=100", "--streams=100"],
                                 stdout=subprocess.DEVNULL)
         try:
-            wait_for(lambda: (member.metric("etcd_network_client_grpc_received_bytes_total") or 0) > 8e6,
-                     "the others ask")
+            wait_for(lambda: member.metric("etcd_mvcc_range_total") > 2 * 100 * 100, "the others ask again and again")
             assert len(client.get(b"l/", end=b"l0", sort_target=3, sort_order=2, limit=10).kvs) == 10
             assert load.poll() is None, "only once the others had ended"
         finally:
