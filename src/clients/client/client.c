@@ -220,7 +220,7 @@ struct endpoint_conn_config client_conn_config_of(const struct client_config *co
     return (struct endpoint_conn_config){
         .protocol = RPC_CLIENT_HTTP2,
         .tls = config->tls,
-        .use_proxy = config->use_proxy,
+        .tunnels = config->tunnels,
         .dial_timeout_ms = config->dial_timeout_ms ? config->dial_timeout_ms : DIAL_TIMEOUT_MS,
         .ping_interval_ms =
             config->keepalive_time_ms && config->keepalive_time_ms < KEEPALIVE_MS_MIN

@@ -34,6 +34,7 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/err.h"
+#include "client/endpoint.h"
 #include "io/loop.h"
 #include "rpc/conn.h"
 #include "rpc/grpc.h"
@@ -67,7 +68,7 @@ struct client_config {
     /* Borrowed; NULL: https endpoints are verified by the system's authorities. An endpoint without
      * a scheme follows the first endpoint, and if that has none, it uses TLS if this is set. */
     struct tls_context *tls;
-    bool use_proxy; /* obeys HTTPS_PROXY and NO_PROXY (client/tunnel.h) */
+    enum tunnel_use tunnels;
     /* For tools: a call fails at once if TLS was refused with all endpoints that could serve it and
      * none of them was ever reached. Such a client does not dial again. */
     bool fail_if_refused;

@@ -14,6 +14,9 @@
 
 #define ENDPOINT_HOST_BYTES_MAX 256
 
+/* Which endpoints are reached through the proxy in HTTPS_PROXY (client/tunnel.h). */
+enum tunnel_use { TUNNEL_NONE, TUNNEL_TLS, TUNNEL_ALL };
+
 struct endpoint {
     char *text;                                  /* as it was given */
     char authority[ENDPOINT_HOST_BYTES_MAX + 8]; /* host:port; "localhost" for unix */

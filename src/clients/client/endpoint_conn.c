@@ -317,7 +317,8 @@ void endpoint_conn_init(struct endpoint_conn *self, struct hub *hub,
                                   .ctx = self};
     /* One for each endpoint, so that a name that gets no answer holds up no other. */
     hub->dialer.own_threads += hub->dialer.own_threads < LOOKUP_THREADS_MAX;
-    if (config->use_proxy && !bad)
+    if (!bad &&
+        (config->tunnels == TUNNEL_ALL || (config->tunnels == TUNNEL_TLS && self->endpoint.tls)))
         self->tunnel = tunnel_new(&self->endpoint);
     if (bad)
         (void)snprintf(self->failure, sizeof(self->failure),

@@ -38,7 +38,7 @@ struct endpoint_conn_config {
     struct bytes user_agent;
     struct tls_context *tls; /* for endpoints with TLS; NULL: the hub's default */
     uint32_t window_bytes;   /* as rpc_client_config's */
-    bool use_proxy;
+    enum tunnel_use tunnels;
     uint64_t dial_timeout_ms;
     uint64_t ping_interval_ms;
     uint64_t ping_timeout_ms;

@@ -176,7 +176,7 @@ struct client_page_call *client_page_start(struct client_pages *pages,
     *self = (struct client_page_call){
         .config = {.protocol = RPC_CLIENT_HTTP1,
                    .tls = request->tls,
-                   .use_proxy = request->use_proxy,
+                   .tunnels = request->tunnels,
                    .user_agent = request->user_agent ? bytes_str(request->user_agent) : BYTES_NONE,
                    .dial_timeout_ms = request->timeout_ms},
         .arena = arena,

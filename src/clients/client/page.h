@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/err.h"
+#include "client/endpoint.h"
 
 #include <stdint.h>
 
@@ -24,7 +25,7 @@ struct client_page_request {
     const char *authorization; /* the header's value; NULL: none */
     const char *user_agent;
     struct tls_context *tls; /* as in client_config */
-    bool use_proxy;          /* likewise */
+    enum tunnel_use tunnels; /* likewise */
     uint64_t timeout_ms;     /* after the lookup; of a page that waits, until its head is there */
     bool waits;              /* its body may take for ever */
     const char *header;      /* of the response, lower case: wanted too; NULL */

@@ -1,5 +1,5 @@
 /* The way to an endpoint through an HTTP proxy (CONNECT; RFC 9110, section 9.3.6), as Go's gRPC
- * takes it. HTTPS_PROXY names the proxy for all TCP endpoints, with or without TLS, except those on
+ * takes it. HTTPS_PROXY names the proxy for TCP endpoints (enum tunnel_use), except those on
  * loopback and those that NO_PROXY lists. The proxy looks the endpoint's name up.
  * Thread: the loop's.  Owns: its texts. It must outlive the socket that it dials with. */
 #pragma once

@@ -17,6 +17,8 @@ int main(int argc, char **argv)
                            (unsigned)(argc > 0 ? argc - 1 : 0)};
     (void)signal(SIGPIPE, SIG_IGN);
     arena_init(&ctl.arena, ARENA_BLOCK_BYTES);
+    /* HTTPS_PROXY is set for S3, and that proxy must not read passwords and values. */
+    ctl.options.tunnels_only_tls = true;
     int code = settings_apply(&backup_root, &args, &ctl.arena);
     if (!code)
         code = command_main(&ctl, &backup_root, args);

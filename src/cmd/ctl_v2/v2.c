@@ -114,6 +114,11 @@ static int no_topic(const char *name)
     return V2_UNKNOWN_COMMAND;
 }
 
+int v2_refuse_surplus(struct strings args, unsigned max)
+{
+    return ctl_refuse_surplus("this command", args, max) ? V2_BAD_ARGS : V2_OK;
+}
+
 static int run_one(struct v2 *self, const struct v2_command *command, struct strings args)
 {
     static const struct flag none[] = {{0}};
@@ -138,6 +143,12 @@ static int run_one(struct v2 *self, const struct v2_command *command, struct str
     return command->run(self, options, rest);
 }
 
+static bool is_help_flag(const char *word)
+{
+    const char *name = word + strspn(word, "-");
+    return name != word && (strcmp(name, "h") == 0 || strcmp(name, "help") == 0);
+}
+
 static int run(struct v2 *self, struct strings args)
 {
     const struct v2_command *commands = v2_commands;
@@ -160,7 +171,7 @@ static int run(struct v2 *self, struct strings args)
             return no_topic(name);
         if (command->run)
             return run_one(self, command, args);
-        if (args.count == 0 || args.items[0][0] == '-') {
+        if (args.count == 0 || is_help_flag(args.items[0])) {
             help(stdout, command);
             return V2_OK;
         }
@@ -252,6 +263,11 @@ int v2_main(struct arena *arena, struct strings args)
     if (wants_help || rest.count == 0) {
         usage(stdout);
         return V2_OK;
+    }
+    if (strcmp(options.output, "simple") != 0 && strcmp(options.output, "extended") != 0 &&
+        strcmp(options.output, "json") != 0) {
+        (void)fprintf(stderr, "Unsupported output format: %s\n", options.output);
+        return V2_BAD_ARGS;
     }
     struct v2 self = {
         .endpoints = strings_split(secret_hide(arena, endpoints_text(&options)), arena),

@@ -49,6 +49,8 @@ extern const unsigned v2_command_count;
 int v2_main(struct arena *arena, struct strings args);
 /* "Error:  …" to stderr; returns the code. */
 int v2_error(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Fails if there are more than `max` arguments. */
+int v2_refuse_surplus(struct strings args, unsigned max);
 
 /* ---- requests --------------------------------------------------------------------------- */
 

@@ -18,7 +18,7 @@ static const struct flag health_flags[] = {
 static int run_health(struct v2 *self, const void *opaque, struct strings args)
 {
     const struct health_options *options = opaque;
-    return v2_cluster_health(self, options->forever);
+    return v2_refuse_surplus(args, 0) ?: v2_cluster_health(self, options->forever);
 }
 
 static const struct v2_command member_commands[] = {

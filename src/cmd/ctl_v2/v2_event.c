@@ -144,9 +144,7 @@ void v2_event_print(const struct v2 *self, const struct v2_event *event)
             (void)puts(event->node->value);
     } else if (strcmp(self->output, "extended") == 0) {
         print_extended(event, deleted);
-    } else if (strcmp(self->output, "json") == 0) {
-        print_json(event);
     } else {
-        (void)fprintf(stderr, "Unsupported output format: %s\n", self->output);
+        print_json(event);
     }
 }

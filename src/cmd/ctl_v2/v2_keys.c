@@ -58,10 +58,12 @@ const struct flag v2_rm_flags[] = {
 
 /* ---- arguments -------------------------------------------------------------------------- */
 
-static int key_take(struct strings args, const char **ret_key)
+static int key_take(struct strings args, unsigned args_max, const char **ret_key)
 {
     if (args.count == 0)
         return v2_error(V2_BAD_ARGS, "key required");
+    if (v2_refuse_surplus(args, args_max))
+        return V2_BAD_ARGS;
     *ret_key = args.items[0];
     return V2_OK;
 }
@@ -189,7 +191,7 @@ int v2_run_get(struct v2 *self, const void *options, struct strings args)
 {
     struct v2_event event;
     const char *key = "";
-    int code = key_take(args, &key);
+    int code = key_take(args, 1, &key);
     if (!code)
         code = get(self, key, options, &event);
     if (code)
@@ -215,7 +217,8 @@ int v2_run_ls(struct v2 *self, const void *opaque, struct strings args)
 {
     const struct v2_read_options *options = opaque;
     struct v2_event event;
-    int code = get(self, args.count ? args.items[0] : "/", options, &event);
+    int code =
+        v2_refuse_surplus(args, 1) ?: get(self, args.count ? args.items[0] : "/", options, &event);
     if (code)
         return code;
     if (!is_simple(self)) {
@@ -235,7 +238,7 @@ static int write_key(struct v2 *self, const char *method, const char *exists, co
 {
     struct put one = {.key = "", .method = method, .exists = exists, .options = options};
     struct v2_event event;
-    int code = key_take(args, &one.key);
+    int code = key_take(args, 2, &one.key);
     if (!code)
         code = value_take(self, args, &one.value);
     if (!code)
@@ -266,7 +269,7 @@ static int write_dir(struct v2 *self, const char *exists, const void *options, s
 {
     struct put one = {.key = "", .method = "PUT", .exists = exists, .options = options};
     struct v2_event event;
-    int code = key_take(args, &one.key);
+    int code = key_take(args, 1, &one.key);
     if (!code)
         code = put(self, &one, &event);
     if (!code && !is_simple(self))
@@ -316,7 +319,7 @@ static int rm(struct v2 *self, const char *key, const struct v2_rm_options *opti
 int v2_run_rm(struct v2 *self, const void *options, struct strings args)
 {
     const char *key = "";
-    int code = key_take(args, &key);
+    int code = key_take(args, 1, &key);
     return code ? code : rm(self, key, options);
 }
 
@@ -324,6 +327,6 @@ int v2_run_rmdir(struct v2 *self, const void *opaque, struct strings args)
 {
     const struct v2_rm_options options = {.dir = true, .with_value = ""};
     const char *key = "";
-    int code = key_take(args, &key);
+    int code = key_take(args, 1, &key);
     return code ? code : rm(self, key, &options);
 }

@@ -75,7 +75,7 @@ int v2_run_watch(struct v2 *self, const void *opaque, struct strings args)
     arena_init(&arena, ARENA_BYTES);
     if (args.count == 0)
         return v2_error(V2_BAD_ARGS, "key required");
-    int code = v2_sync(self);
+    int code = v2_refuse_surplus(args, 1) ?: v2_sync(self);
     const char *key = v2_key_path(self, args.items[0]);
     (void)signal(SIGINT, on_interrupt);
     while (!code && more) {

@@ -232,10 +232,12 @@ int proxy_command_main(const struct proxy_command *command, struct strings args)
     flag_set_init(&sets[1], command->flags, options, &arena);
     if (err_ok(flags_parse(sets, 2, args, &arena, &rest, &dash, &help, &why)) && rest.count > 0 &&
         !help) {
-        if (strcmp(rest.items[0], "start") == 0)
+        bool starts = strcmp(rest.items[0], "start") == 0;
+        if (starts && rest.count == 1)
             return start(command, options);
-        why = arena_printf(&arena, "unknown command \"%s\" for \"etcd %s\"", rest.items[0],
-                           command->name);
+        why = starts ? "start takes no arguments; a switch takes its value as --name=false"
+                     : arena_printf(&arena, "unknown command \"%s\" for \"etcd %s\"", rest.items[0],
+                                    command->name);
     }
     FILE *to = why ? stderr : stdout;
     (void)fprintf(to, "%s%s\n\nUsage:\n  etcd %s start [flags]\n\nFlags:\n", why ? "Error: " : "",

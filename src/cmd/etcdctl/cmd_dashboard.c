@@ -142,7 +142,7 @@ static int take_endpoints(struct dashboard *self)
                         .path = "/status/",
                         .user_agent = "etcdctl-dashboard",
                         .tls = ctl->tls,
-                        .use_proxy = true,
+                        .tunnels = TUNNEL_ALL,
                         .timeout_ms = ctl_timeout_ms(ctl)},
             .credentials = credentials,
             .token = options->auth_jwt_token[0] ? strdup(options->auth_jwt_token) : NULL,
@@ -221,8 +221,6 @@ int command_run_dashboard(struct ctl *ctl, const void *opaque, struct strings ar
 {
     const struct dashboard_options *options = opaque;
     AUTO(dashboard_done) struct dashboard self = {.ctl = ctl};
-    if (args.count)
-        return ctl_fail(CTL_BAD_ARGS, "dashboard takes no arguments");
     if (options->port < 0 || options->port > UINT16_MAX)
         return ctl_fail(CTL_BAD_ARGS, "--port must be between 0 and %u", UINT16_MAX);
     if (ctl_tls(ctl) || take_endpoints(&self))

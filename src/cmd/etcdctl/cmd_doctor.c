@@ -282,8 +282,6 @@ int command_run_doctor(struct ctl *ctl, const void *options, struct strings args
 {
     struct doctor self = {.ctl = ctl, .own = CHART_NEW(&ctl->arena, Chart, chart)};
     const struct strings given = ctl->options.endpoints;
-    if (args.count)
-        return ctl_fail(CTL_BAD_ARGS, "doctor takes no arguments");
     if (ctl->format != FORMAT_SIMPLE && ctl->format != FORMAT_JSON)
         return ctl_format_unsupported(ctl);
     self.own->kind = DOCTORPB__KIND__CLIENT;

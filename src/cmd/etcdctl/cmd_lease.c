@@ -137,8 +137,6 @@ int command_run_lease_revoke(struct ctl *ctl, const void *options, struct string
         code = change(ctl, &client_lease_revoke, &request.base, "revoke", &response);
     if (code)
         return code;
-    if (ctl->format == FORMAT_PROTOBUF)
-        return ctl_format_unsupported(ctl);
     return print_done(
         ctl, response, ((const Etcdserverpb__LeaseRevokeResponse *)response)->header,
         arena_printf(&ctl->arena, "lease %016" PRIx64 " revoked", (uint64_t)request.id));

@@ -53,6 +53,8 @@ int put_request(struct ctl *ctl, const struct put_options *options, struct strin
     if (options->ignore_value && args.count > 1)
         return ctl_fail(CTL_BAD_ARGS,
                         "put command needs only 1 argument when 'ignore-value' is set");
+    if (ctl_refuse_surplus("put", args, 2))
+        return CTL_BAD_ARGS;
     if (args.count > 1)
         request->value = field_of_bytes(bytes_str(args.items[1]));
     else if (!options->ignore_value)

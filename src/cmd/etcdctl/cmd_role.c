@@ -175,7 +175,7 @@ int permission_range(struct ctl *ctl, const struct role_permission_options *opti
                      ProtobufCBinaryData *ret_end)
 {
     const char *flag = options->prefix ? "prefix" : "from-key";
-    if (!args.items[0][0]) /* etcdctl ignores the endkey of an empty key */
+    if (!args.items[0][0] && args.count == 2) /* etcdctl ignores the endkey of an empty key */
         args.count = 1;
     if (options->prefix && options->from_key && args.count == 1)
         return ctl_fail(CTL_BAD_ARGS, "--from-key and --prefix flags are mutually exclusive");

@@ -316,8 +316,6 @@ int command_run_top(struct ctl *ctl, const void *opaque, struct strings args)
     const struct top_options *options = opaque;
     const struct endpoint_options whom = {.cluster = options->cluster};
     struct top self = {.ctl = ctl, .request = CORACLEPB__TOP_REQUEST__INIT};
-    if (args.count > 0)
-        return ctl_fail(CTL_BAD_ARGS, "top takes no arguments");
     int code = take_options(&self, options);
     if (!code)
         code = endpoint_round_begin(ctl, &whom, &self.round);

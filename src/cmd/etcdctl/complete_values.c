@@ -128,7 +128,8 @@ static const char *placeholder_at(const char *use, unsigned position)
 static int prepare(struct ctl *ctl)
 {
     struct ctl_options *options = &ctl->options;
-    ctl_environment(ctl);
+    if (ctl_environment(ctl))
+        return CTL_ERROR;
     if (*options->user && !strchr(options->user, ':') && !*options->password)
         return CTL_ERROR;
     if (!flag_given(&ctl->flags, "command-timeout"))

@@ -29,7 +29,11 @@ int main(int argc, char **argv)
     (void)signal(SIGPIPE, SIG_DFL);
     arena_init(&ctl.arena, ARENA_BLOCK_BYTES);
     bool is_v2 = (api && strcmp(api, "2") == 0) || v2_is_health_check(&ctl.arena, args);
-    int code = is_v2 ? v2_main(&ctl.arena, args) : command_main(&ctl, &root_command, args);
+    int code;
+    if (api && *api && strcmp(api, "2") != 0 && strcmp(api, "3") != 0)
+        code = ctl_fail(CTL_ERROR, "unsupported API version: ETCDCTL_API must be 2 or 3");
+    else
+        code = is_v2 ? v2_main(&ctl.arena, args) : command_main(&ctl, &root_command, args);
     code = output_close(code);
     ctl_done(&ctl);
     return code;

@@ -270,8 +270,6 @@ int member_plan_run(struct ctl *ctl, const struct member_plan *plan)
 {
     if (!plan->name[0])
         return ctl_fail(CTL_BAD_ARGS, "member name not provided");
-    if (ctl->format == FORMAT_TABLE || ctl->format == FORMAT_FIELDS)
-        return ctl_format_unsupported(ctl);
     int code = check_name(ctl, plan);
     if (code)
         return code;

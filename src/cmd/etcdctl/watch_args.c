@@ -73,8 +73,8 @@ const char *watch_args_take(struct ctl *ctl, const struct watch_options *options
         ret_args->fault = "`range_end` and `--prefix` are mutually exclusive";
         return NULL;
     }
-    if (words.count != 2)
-        words.count = 1;
+    if (words.count > 2)
+        return "bad number of arguments (a command to run needs -- before it)";
     if (dash != DASH_NONE)
         ret_args->command = (struct strings){args.items + dash, args.count - dash};
     (void)key_range(ctl, words, options->prefix, false, &ret_args->key, &ret_args->range_end);

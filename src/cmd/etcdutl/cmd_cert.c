@@ -368,6 +368,16 @@ static err renew_or_skip(struct office *self, const char *name)
     return OK;
 }
 
+/* A mistyped name must stop the command before it has changed the others. */
+static err check_known(struct office *self, struct strings names)
+{
+    for (unsigned i = 0; i < names.count; i++)
+        if (!is_known(self, names.items[i]))
+            return TLS_REFUSE(&self->why, "there is no %s; nothing was changed",
+                              path_of(self, names.items[i], "crt"));
+    return OK;
+}
+
 /* A member's name stands for all certificates on its host. */
 static err renew_named(struct office *self, struct strings names)
 {
@@ -387,6 +397,7 @@ static err renew_named(struct office *self, struct strings names)
 static err renew(struct office *self, const struct cert_options *options, struct strings names)
 {
     TRY(office_open(self, false));
+    TRY(check_known(self, names));
     if (names.count > 0)
         return renew_named(self, names);
     if (!err_ok(etcdutl_cert_names(self->dir, self->arena, &names)))
@@ -401,6 +412,7 @@ static err revoke_named(struct office *self, const struct cert_options *options,
                         struct strings names)
 {
     TRY(office_open(self, false));
+    TRY(check_known(self, names));
     for (unsigned i = 0; i < names.count; i++) {
         const char *peer = arena_printf(self->arena, "%s" PEER_SUFFIX, names.items[i]);
         const char *backup = arena_printf(self->arena, "%s" BACKUP_SUFFIX, names.items[i]);

@@ -25,8 +25,6 @@ int etcdutl_run_identity(struct ctl *ctl, const void *opaque, struct strings arg
         return code;
     if (ctl->format != FORMAT_SIMPLE)
         return ctl_format_unsupported(ctl);
-    if (args.count)
-        return ctl_fail(CTL_BAD_ARGS, "identity takes no argument; use --data-dir");
     if (!*options->data_dir)
         return ctl_fail(CTL_ERROR, "required flag(s) \"data-dir\" not set");
     err e = identity_read(options->data_dir, options->wal_dir, &ctl->arena, &found);

@@ -53,8 +53,6 @@ int etcdutl_run_newest(struct ctl *ctl, const void *options, struct strings args
     struct log_end *ends = ARENA_ARRAY(&ctl->arena, struct log_end, LINES_MAX);
     char line[LINE_BYTES];
     size_t count = 0;
-    if (args.count)
-        return ctl_fail(CTL_BAD_ARGS, "newest takes no argument; it reads its standard input");
     for (unsigned number = 1; fgets(line, sizeof(line), stdin); number++) {
         if (!line[strspn(line, " \t\r\n")])
             continue;

@@ -343,8 +343,7 @@ static bool take_connection_settings(struct ctl *ctl)
     unsetenv("ETCDCTL_WRITE_OUT");
     if (!flag_given(&ctl->flags, "endpoints") && !job_setting("ETCDCTL_ENDPOINTS", NULL))
         setenv("ETCDCTL_ENDPOINTS", "http://127.0.0.1:2379", true);
-    ctl_environment(ctl);
-    return !ctl_check(ctl);
+    return !ctl_environment(ctl) && !ctl_check(ctl);
 }
 
 /* Members without a leader come last, because their data may be stale. An election must not fail

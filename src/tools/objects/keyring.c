@@ -74,8 +74,9 @@ err keyring_load(struct keyring *self, const char *path)
     err result = secret_file_read(path, &arena, &text);
     if (err_ok(result))
         return keyring_parse(self, path, text);
-    snprintf(self->reason, sizeof self->reason, "cannot read the key file %s: %s", path,
-             err_text(result));
+    /* The variable may hold the key itself. */
+    snprintf(self->reason, sizeof self->reason,
+             "cannot read the key file that " KEYRING_VARIABLE " names: %s", err_text(result));
     return ERR_USAGE;
 }
 

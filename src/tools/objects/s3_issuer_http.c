@@ -67,10 +67,10 @@ static err read_token(struct s3_issue *self, const char *path, struct bytes *ret
 {
     struct bytes text;
     err result = secret_file_read(path, self->arena, &text);
-    if (!err_ok(result))
+    if (!err_ok(result)) /* the variable may hold the token itself */
         return s3_issue_fail(
             self, ERR_ACCESS,
-            arena_printf(self->arena, "cannot read %s: %s", path, err_text(result)));
+            arena_printf(self->arena, "cannot read the token file: %s", err_text(result)));
     if (!secret_file_trim(text).len) /* it may be half written */
         return s3_issue_fail(self, ERR_UNREACHABLE, arena_printf(self->arena, "%s is empty", path));
     *ret_token = secret_file_trim(text);

@@ -187,7 +187,7 @@ int command_run_help(struct ctl *ctl, const void *options, struct strings args)
         if (!child) {
             (void)fprintf(stderr, "Unknown help topic [`%s`]\n", args.items[i]);
             command_usage(stderr, root, root->name);
-            return CTL_OK;
+            return CTL_ERROR;
         }
         self = child;
     }
@@ -233,17 +233,6 @@ static const char *unknown_word(struct strings args, unsigned at)
     return args.items[at];
 }
 
-/* Within a group, etcd's tool prints the group's help and succeeds. Scripts still get both. */
-static int unknown_command(const struct command *parent, const char *name, bool flags_are_good)
-{
-    bool succeeds = parent != root && flags_are_good;
-    if (succeeds)
-        command_help(stdout, parent);
-    (void)fflush(stdout);
-    tell_unknown(parent, name);
-    return succeeds ? CTL_OK : CTL_ERROR;
-}
-
 /* Where no command comes before it, --version stands for the command `version`. */
 static struct strings version_as_command(struct ctl *ctl, struct strings args)
 {
@@ -265,10 +254,12 @@ static int run(struct ctl *ctl, const struct command *self, const void *options,
     const char *why = NULL;
     if (self->hashes && tls_providers_check(&why).code)
         return ctl_fail(CTL_ERROR, "%s", why);
-    if (!self->offline)
-        ctl_environment(ctl);
-    int code = self->offline ? CTL_OK : ctl_check(ctl);
-    return code ? code : self->run(ctl, options, args);
+    int code = self->takes_arguments ? CTL_OK : ctl_refuse_surplus(self->name, args, 0);
+    if (!code && !self->offline)
+        code = ctl_environment(ctl) ?: ctl_check(ctl);
+    if (!code && self->lacks >> ctl->format & 1)
+        code = ctl_format_unsupported(ctl);
+    return code ?: self->run(ctl, options, args);
 }
 
 int command_main(struct ctl *ctl, const struct command *program, struct strings args)
@@ -310,8 +301,10 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
     err e = flags_parse(sets, set_count, args, &ctl->arena, &rest, &ctl->dash, &help, &why);
     ctl->flags = sets[0];
     ctl->own_flags = sets[set_count - 1];
-    if (unknown)
-        return unknown_command(self, unknown, err_ok(e));
+    if (unknown) {
+        tell_unknown(self, unknown);
+        return CTL_ERROR;
+    }
     if (!err_ok(e))
         return usage_error(self, why);
     if (partial)

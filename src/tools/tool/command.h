@@ -15,6 +15,12 @@ enum command_group {
     GROUP_UTILITY,
 };
 
+enum command_lacks {
+    LACKS_FIELDS = 1 << FORMAT_FIELDS,
+    LACKS_PROTOBUF = 1 << FORMAT_PROTOBUF,
+    LACKS_TABLE = 1 << FORMAT_TABLE,
+};
+
 struct command {
     const char *name;
     const char *use;   /* the line behind "Usage:", without the program's name */
@@ -35,6 +41,11 @@ struct command {
     /* Of a command that was added later: a shortened name that also fits an older command means
      * the older one, as it did before. */
     bool yields;
+    /* `run` checks the number of arguments. Any other command refuses all arguments. */
+    bool takes_arguments;
+    /* The formats of -w that a command which changes something cannot print. They are refused
+     * before it runs. */
+    unsigned lacks;
     bool offline; /* asks no server: the environment is not looked at */
     bool hashes;  /* cannot work without the digests of tls/providers.h */
 };

@@ -3,15 +3,15 @@
 
 #include "tool/command.h"
 
-#define COMMON_COMMAND(name_, arguments, brief_)                                                \
+#define COMMON_COMMAND(name_, arguments, takes_arguments_, brief_)                              \
     {                                                                                           \
         .name = #name_, .use = #name_ " " arguments, .brief = (brief_), .group = GROUP_UTILITY, \
-        .run = command_run_##name_, .offline = true                                             \
+        .run = command_run_##name_, .takes_arguments = (takes_arguments_), .offline = true      \
     }
 
-#define COMMAND_COMPLETION                                           \
-    COMMON_COMMAND(completion, "[bash|zsh|fish|powershell] [flags]", \
+#define COMMAND_COMPLETION                                                 \
+    COMMON_COMMAND(completion, "[bash|zsh|fish|powershell] [flags]", true, \
                    "Prints a shell completion script")
-#define COMMAND_HELP COMMON_COMMAND(help, "[command] [flags]", "Prints the help of a command")
+#define COMMAND_HELP COMMON_COMMAND(help, "[command] [flags]", true, "Prints the help of a command")
 #define COMMAND_OPTIONS \
-    COMMON_COMMAND(options, "[flags]", "Prints the flags that every command takes")
+    COMMON_COMMAND(options, "[flags]", false, "Prints the flags that every command takes")

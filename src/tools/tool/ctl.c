@@ -72,6 +72,16 @@ int ctl_fail(int code, const char *format, ...)
     return code;
 }
 
+int ctl_refuse_surplus(const char *command, struct strings args, unsigned max)
+{
+    if (args.count <= max)
+        return CTL_OK;
+    if (max == 0)
+        return ctl_fail(CTL_BAD_ARGS, "%s takes no arguments", command);
+    return ctl_fail(CTL_BAD_ARGS, "too many arguments: %s takes %u; quote one that has blanks",
+                    command, max);
+}
+
 int ctl_format_unsupported(const struct ctl *self)
 {
     return ctl_fail(CTL_BAD_FEATURE, "%s not supported as output format", self->options.write_out);
@@ -162,7 +172,7 @@ static bool name_known(const char *name, size_t len)
 }
 
 /* *taken gets the flag's bit. */
-static void environment_take(struct ctl *self, const char *entry, uint64_t *taken)
+static int environment_take(struct ctl *self, const char *entry, uint64_t *taken)
 {
     const char *name = entry + strlen(ENV_PREFIX), *equals = strchr(name, '='), *why;
     size_t len = equals ? (size_t)(equals - name) : strlen(name);
@@ -171,32 +181,36 @@ static void environment_take(struct ctl *self, const char *entry, uint64_t *take
     const char *full = arena_copy_str(&self->arena, bytes_of(entry, strlen(ENV_PREFIX) + len));
     if (!ctl_flags[index].name || !equals || !equals[1]) {
         if (name_known(name, len))
-            return;
+            return CTL_OK;
         tool_log_begin(LOG_JSON);
         LOGW("unrecognized environment variable", LOG_STR("environment-variable", full));
         log_done();
-        return;
+        return CTL_OK;
     }
     if (self->flags.given >> index & 1) { /* scripts for etcd 3.3 set both */
         tool_log_begin(LOG_JSON);
         LOGW("conflicting environment variable is shadowed by corresponding command-line flag",
              LOG_STR("environment-variable", full));
         log_done();
-        return;
+        return CTL_OK;
     }
-    /* A value that cannot be read leaves the default, as it does in etcd. */
-    if (err_ok(flag_set_value(&self->flags, index, equals + 1, &self->arena, &why)))
-        *taken |= (uint64_t)1 << index;
+    /* With the default in its place, ETCDCTL_INSECURE_TRANSPORT=no would mean plain text. */
+    if (flag_set_value(&self->flags, index, equals + 1, &self->arena, &why).code)
+        return ctl_fail(CTL_ERROR, "invalid value of %s: %s", full, why);
+    *taken |= (uint64_t)1 << index;
+    return CTL_OK;
 }
 
-void ctl_environment(struct ctl *self)
+int ctl_environment(struct ctl *self)
 {
     uint64_t taken = 0;
-    for (char **entry = environ; *entry; entry++)
+    int code = CTL_OK;
+    for (char **entry = environ; *entry && !code; entry++)
         if (strncmp(*entry, ENV_PREFIX, strlen(ENV_PREFIX)) == 0)
-            environment_take(self, *entry, &taken);
+            code = environment_take(self, *entry, &taken);
     self->from_environment = taken;
     self->flags.given |= taken; /* as if it were on the command line */
+    return code;
 }
 
 /* ---- options ---------------------------------------------------------------------------- */
@@ -257,6 +271,11 @@ static uint64_t ms_of(int64_t ns)
 uint64_t ctl_timeout_ms(const struct ctl *self)
 {
     return self->options.command_timeout_ns <= 0 ? 0 : ms_of(self->options.command_timeout_ns);
+}
+
+uint64_t ctl_long_timeout_ms(const struct ctl *self)
+{
+    return flag_given(&self->flags, "command-timeout") ? ctl_timeout_ms(self) : CLIENT_NO_TIMEOUT;
 }
 
 static int connect_fail(err e, struct strings endpoints)
@@ -341,7 +360,7 @@ int ctl_connect(struct ctl *self, struct strings endpoints)
         .endpoint_count = endpoints.count,
         .bars = bars_of(self, endpoints),
         .tls = self->tls,
-        .use_proxy = true,
+        .tunnels = o->tunnels_only_tls ? TUNNEL_TLS : TUNNEL_ALL,
         .fail_if_refused = true,
         .user = o->user,
         .password = o->password,

@@ -39,6 +39,7 @@ struct ctl_options {
     const char *cert, *key, *cacert, *auth_jwt_token, *user, *password;
     bool user_taken; /* see ctl_user_take */
     const char *discovery_srv, *discovery_srv_name;
+    bool tunnels_only_tls; /* no flag: the program sets it */
 };
 
 struct ctl {
@@ -60,8 +61,8 @@ struct ctl {
 extern const struct flag ctl_flags[];
 
 /* ETCDCTL_…: the global flags that the command line does not give. Warns of names that it does not
- * know, and of a variable whose flag is given. */
-void ctl_environment(struct ctl *self);
+ * know, and of a variable whose flag is given. Returns an exit code: an invalid value fails. */
+int ctl_environment(struct ctl *self);
 /* Checks what the global options say, and takes the format. */
 int ctl_check(struct ctl *self);
 /* The format alone: for what asks no server. */
@@ -86,8 +87,13 @@ void ctl_done(struct ctl *self);
 const char *ctl_connection_flags(struct ctl *self);
 
 uint64_t ctl_timeout_ms(const struct ctl *self);
+/* For a call that may take long: no limit, unless --command-timeout is given. */
+uint64_t ctl_long_timeout_ms(const struct ctl *self);
 /* "Error: …" to stderr; returns the code. */
 int ctl_fail(int code, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Fails if there are more than `max` arguments. The message quotes none, because the rest of an
+ * unquoted value may be a secret. */
+int ctl_refuse_surplus(const char *command, struct strings args, unsigned max);
 /* -w names a form that the command has not. */
 int ctl_format_unsupported(const struct ctl *self);
 

@@ -21,6 +21,8 @@ int key_range(struct ctl *ctl, struct strings args, bool prefix, bool from_key,
         return ctl_fail(CTL_BAD_ARGS,
                         "too many arguments, only accept one argument when "
                         "`--prefix` or `--from-key` is set");
+    if (ctl_refuse_surplus("a range of keys", args, 2))
+        return CTL_BAD_ARGS;
     *ret_key = field_of_bytes(bytes_str(args.items[0]));
     *ret_end = (ProtobufCBinaryData){0, NULL};
     if (args.count > 1)

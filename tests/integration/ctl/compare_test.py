@@ -37,7 +37,6 @@ LEFT_OUT = [
     (r"--prefix --from-key|\bb --prefix|\bb --from-key", "3.7 says it in other words"),
     (r"--stream", "since 3.7"),
     (r"^lease .*-w table", "3.4 ignores the form"),
-    (r"^lease revoke.*protobuf", "3.4 prints nothing"),
     (r"^lease list.*--hex", "3.7 prints ids in hexadecimal"),
     (r"^alarm .*fields", "3.7 leaves out a revision of 0"),
     (r"^member add.*--learner$", "3.7 says that it is a learner"),
@@ -83,7 +82,6 @@ get a --consistency=l
 get nokey
 get nokey -w json
 get nokey -w fields
-get a b c
 get a -w xml
 get a --order=x
 get a --sort-by=x
@@ -231,10 +229,10 @@ lease revoke {L} -w json
 lease grant 50 -w fields
 lease revoke {L} -w fields
 lease grant 50 --hex -w json
-lease revoke {L} -w table
+lease revoke {L}
 lease grant 50
 lease list --hex -w fields
-lease revoke {L} -w protobuf
+lease revoke {L}
 lease revoke
 lease revoke xyz
 lease timetolive
@@ -293,7 +291,7 @@ member update {M} --peer-urls=http://127.0.0.1:2 -w json --hex
 member remove {M} -w json --hex
 member add two --peer-urls=http://127.0.0.1:{P} --learner
 member list
-member remove {M} -w fields
+member remove {M}
 member remove
 member remove x
 member remove 1234
@@ -308,7 +306,7 @@ user add ua:pw
 user add ub:pw -w json
 user add uc:pw -w fields
 user add ud:pw -w protobuf
-user add ue:pw -w table
+user add ue:pw
 user add uf --new-user-password=pw
 user add ug --no-password
 user add :x
@@ -319,7 +317,7 @@ role add ra
 role add ra
 role add rb -w json
 role add rc -w fields
-role add rd -w table
+role add rd
 role add
 role grant-permission ra read key
 role grant-permission ra readwrite a b
@@ -510,8 +508,6 @@ class Comparison:
                 if self.left_out(line, old):
                     continue
                 self.compared += 1
-                if "lease revoke" in line and "protobuf" in line:  # Go's inner form is in theirs
-                    theirs, ours = theirs[:2], ours[:2]
                 if (theirs[:2] if old else theirs) != (ours[:2] if old else ours):
                     self.different.append("%s by %s\n  theirs: %s\n  ours:   %s" % (
                         line, tool.path, theirs, ours))

@@ -3,6 +3,7 @@ process_tests += [
   ['ctl-compare', 'ordinary', [files('compare_test.py'), etcdctl_exe], {'build': 'plain'}],
   ['ctl-compare-sanitized', 'release', [files('compare_test.py'), etcdctl_exe]],
   ['ctl-usage', 'quick', [files('usage_test.py'), etcdctl_exe]],
+  ['ctl-arguments', 'ordinary', [files('arguments_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, backup_exe]],
   ['ctl-terminal', 'ordinary', [files('terminal_test.py'), etcd_exe, etcdctl_exe]],
   ['ctl-failover', 'ordinary', [files('failover_test.py'), etcdctl_exe]],
   ['ctl-failover-own', 'ordinary', [files('failover_test.py'), etcdctl_exe, '--etcd', etcd_exe]],

@@ -44,9 +44,10 @@ member list --consistency=q | 4 | Error: unknown consistency flag "q"
 nosuch | 1 | Error: unknown command "nosuch" for "etcdctl"
 c | 1 | Error: unknown command "c" for "etcdctl"
 get a --version | 1 | Error: unknown flag: --version
-member lst | 0 | Error: unknown command "lst" for "etcdctl member"
+member lst | 1 | Error: unknown command "lst" for "etcdctl member"
 member lst --consistency=s | 1 | Error: unknown command "lst" for "etcdctl member"
 t a | 128 | Error: txn command does not accept argument
+version extra | 128 | Error: version takes no arguments
 to a | 128 | Error: top takes no arguments
 member re | 128 | Error: member ID is not provided
 do enable | 128 | Error: TARGET_VERSION not provided
@@ -57,7 +58,7 @@ top -w fields | 4 | Error: fields not supported as output format
 du a b | 128 | Error: du takes at most one argument, a prefix
 du --depth=17 | 128 | Error: --depth must be from 1 to 16
 du --limit=-1 | 128 | Error: --limit must be from 1 to 1000
-help nosuch | 0 | Unknown help topic [`nosuch`]
+help nosuch | 1 | Unknown help topic [`nosuch`]
 --endpoints= get a | 2 | Error: etcdclient: no available endpoints
 --cert=x get a | 128 | Error: KeyFile and CertFile must both be present[key: , cert: x]
 auth check u watch a | 128 | Error: invalid operation: watch (use get, put or del)
@@ -107,7 +108,7 @@ SETTINGS = [
 
 # Asked for: on stdout, with success.
 HELP = ["", "help", "--help", "get --help", "help member list", "member", "endpoint",
-        "options", "version", "version extra"]
+        "options", "version"]
 
 
 class Ctl:
@@ -160,7 +161,7 @@ def main():
         got = ctl.run(line)
         ctl.expect(line, got == (0, "etcdctl version: 3.7.5\nAPI version: 3.7\n", ""), got)
     got = ctl.run("snapshot sve file")
-    ctl.expect("snapshot sve", got[1] == ctl.run("snapshot")[1] and "Did you mean this?\n\tsave\n" in got[2], got)
+    ctl.expect("snapshot sve", got[:2] == (1, "") and "Did you mean this?\n\tsave\n" in got[2], got)
     got = ctl.run("--version", {"ETCDCTL_API": "2"})
     ctl.expect("--version", got[1] == "etcdctl version: 3.7.5\nAPI version: 2\n", got)
     check_unreachable(ctl)

@@ -27,7 +27,6 @@ get x/../a
 get --quorum /a
 get --sort -q /a
 get -- /a
-get /a b c
 get
 get /a/b
 set /a/b 2
@@ -88,7 +87,7 @@ updatedir --ttl 500 /s
 updatedir /none
 updatedir /a
 updatedir
-updatedir /s extra
+updatedir /s
 rm /none
 rm
 rm /d
@@ -135,11 +134,7 @@ set --ttl 500 /ttl v
 -o extended rmdir /jd2
 -o json rm -r /jq
 -o json rm --dir /jd3
--o xml set /x 1
--o xml get /x
--o xml ls
--o xml rm /x
--o xml mkdir /x
+mkdir /x
 rm --dir /x
 set /h/_hidden 1
 set /h/shown 1

@@ -145,6 +145,12 @@ def https_proxy():
                                  (FAR + ":2379", "a, 10.6.0.0/15"), (FAR + ":2379", FAR + ":2379"),
                                  ("near.hosts.test:2379", "HOSTS.test"), ("near.hosts.test:2379", "*.test:2379")):
             assert put(endpoint, no_proxy=exempt) == ("OK\n", ""), (endpoint, exempt)
+        with tempfile.TemporaryDirectory() as folder:  # the proxy is meant for S3
+            for endpoint, flags, tunnels in (FAR + ":2379", [], False), ("https://m1.far.test:" + secure, identity(None), True):
+                proxy.heads.clear()
+                programs.run(ETCDCTL.removesuffix("ctl") + "-backup", "nightly", "--config=/dev/null", "--endpoints", endpoint,
+                             *flags, environment={"HTTPS_PROXY": "http://" + at, "BACKUP_DIR": folder})
+                assert bool(proxy.heads) == tunnels, proxy.heads
         proxy.wanted = b"\r\nProxy-Authorization: Basic " + base64.b64encode(b"me:p@ss") + b"\r\n"
         assert put("m1.far.test:" + plain, HTTPS_PROXY="http://me:p%40ss@" + at + "/")[0] == "OK\n"
         wait_for(lambda: "407 Proxy Authentication Required" in put("m1.far.test:" + plain, "--command-timeout=1s")[0],
