@@ -16,6 +16,8 @@ const struct flag snapshot_flags[] = {
                 "point in time to restore, such as 2026-03-01T14:30:00Z or '10m ago'"),
     INT_FLAG(O, timeline, "timeline", "0", "timeline to restore, if several could be meant"),
     STRING_FLAG(O, lease_ttl, "unknown-lease-ttl", "1m", "TTL of leases whose own is not known"),
+    BOOL_FLAG(O, old_users, "old-users",
+              "take users and roles from the base before that moment, also if they have changed"),
     {0},
 };
 #undef O
@@ -38,8 +40,9 @@ static uint64_t highest_revision(const struct archive_catalog *catalog)
 static void tell_lacks(struct snapshot_maker *self)
 {
     const struct archive_image *image = &self->image;
-    const char *base_time = open_archive_time(&self->source, image->base_name.time_ms);
-    uint64_t base_auth = image->base_head.position.auth;
+    const char *base_time = open_archive_time(&self->source, image->base.name.time_ms);
+    uint64_t base_auth = image->base.head.position.auth;
+    bool has_old_users = image->auth > base_auth && !image->users.name.timeline;
     uint64_t unknown_leases = archive_image_unknown_leases(image);
     (void)printf("A restore will lack:\n- the history before revision %" PRId64 ", and alarms\n",
                  image->goal);
@@ -52,10 +55,9 @@ static void tell_lacks(struct snapshot_maker *self)
             "- any changes of users and roles after %s; this server does not tell of "
             "them\n",
             base_time);
-    else if (image->auth > base_auth)
+    else if (has_old_users)
         (void)printf("- the changes of users and roles that were made after %s\n", base_time);
-    if (image->auth > base_auth && archive_auth_is_on(image->auth) &&
-        !archive_auth_is_on(base_auth))
+    if (has_old_users && archive_auth_is_on(image->auth) && !archive_auth_is_on(base_auth))
         (void)puts(
             "- authentication, which was turned on after the base: turn it on before clients "
             "connect");
@@ -73,6 +75,9 @@ static void tell(struct snapshot_maker *self)
     (void)printf("Snapshot saved at %s\n", self->output.path);
     (void)printf("Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64 " keys and %zu leases\n",
                  self->goal.timeline->number, image->goal, image->key_count, image->leases.count);
+    if (image->users.name.timeline)
+        (void)printf("Users and roles had changed, so they are those of the next base, of %s\n",
+                     open_archive_time(&self->source, image->users.name.time_ms));
     tell_lacks(self);
     /* Clients may also have seen revisions that never reached the archive. */
     if (highest - saved >= DEFAULT_BUMP / 2)
@@ -98,7 +103,8 @@ int backup_run_snapshot(struct ctl *ctl, const void *options_ptr, struct strings
         moment_of_flag("--time", options->time, &horizon.time_ms))
         return CTL_BAD_ARGS;
     struct snapshot_maker self = {.goal.until_ms = horizon.time_ms,
-                                  .unknown_ttl_s = (int64_t)(ttl_ms / MS_PER_S)};
+                                  .unknown_ttl_s = (int64_t)(ttl_ms / MS_PER_S),
+                                  .keeps_old_users = options->old_users};
     int code = open_archive_init(&self.source, ctl, args.items[0], horizon);
     if (!code)
         code =

@@ -7,9 +7,7 @@
  *    member raises them again if their cause remains. */
 #include "archive/image.h"
 
-#include "archive/read.h"
 #include "base/check.h"
-#include "io/bulk.h"
 #include "leasepb.pb-c.h"
 #include "revlog/key_value.h"
 #include "revlog/revision_key.h"
@@ -17,21 +15,17 @@
 #include "state/snapshot_load.h"
 #include "wire/decode.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <openssl/evp.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #define ARENA_BLOCK_BYTES 1024
 #define BATCH_CHANGES     32
 
 void archive_image_init(struct archive_image *self, int64_t goal)
 {
-    *self = (struct archive_image){.goal = goal, .mapped_file = -1};
+    *self = (struct archive_image){.goal = goal};
+    archive_base_init(&self->base);
+    archive_base_init(&self->users);
     list_init(&self->entries);
     map_init(&self->keys);
     map_init(&self->leases);
@@ -45,10 +39,8 @@ void archive_image_done(struct archive_image *self)
         free(slot->value);
     map_done(&self->keys);
     map_done(&self->leases);
-    if (self->mapped.data)
-        io_unmap(&io_fs_real, (void *)(uintptr_t)self->mapped.data, self->mapped.len);
-    if (self->mapped_file >= 0)
-        io_bulk_give_back(&io_fs_real, self->mapped_file);
+    archive_base_done(&self->base);
+    archive_base_done(&self->users);
 }
 
 /* ── Leases ─────────────────────────────────────────────────────────────────────────────────── */
@@ -180,7 +172,7 @@ static err read_stored_change(struct bolt_cursor *from, struct stored_change *re
 static err take_stored_changes(struct archive_image *self, int64_t compacted)
 {
     struct bolt_cursor from;
-    if (bolt_cursor_open(&from, &self->base, BYTES_LIT("key"), NULL).code)
+    if (bolt_cursor_open(&from, &self->base.store, BYTES_LIT("key"), NULL).code)
         return ERR_CORRUPT;
     for (bool found = true; found;) {
         struct stored_change batch[BATCH_CHANGES], *end = batch;
@@ -193,9 +185,9 @@ static err take_stored_changes(struct archive_image *self, int64_t compacted)
         for (const struct stored_change *at = batch; at < end; at++) {
             if (at->kv.key.len)
                 (void)apply(self, &at->change, &at->kv, at->hash, false);
-            else if (at->change.revision == compacted) /* the change of a bump has no key */
-                self->jump =
-                    (struct archive_jump){MAX(self->base_revision, 1), compacted, self->key_count};
+            else if (at->change.revision >= compacted) /* the change of a bump has no key */
+                self->jump = (struct archive_jump){MAX(self->base_revision, 1), at->change.revision,
+                                                   self->key_count};
             self->base_revision = at->change.revision;
         }
     }
@@ -216,7 +208,7 @@ static err take_stored_lease(struct archive_image *self, struct bytes value)
 static err take_stored_leases(struct archive_image *self)
 {
     struct bolt_cursor at;
-    if (bolt_cursor_open(&at, &self->base, BYTES_LIT("lease"), NULL).code)
+    if (bolt_cursor_open(&at, &self->base.store, BYTES_LIT("lease"), NULL).code)
         return ERR_CORRUPT;
     while (true) {
         struct bytes key, value;
@@ -228,12 +220,10 @@ static err take_stored_leases(struct archive_image *self)
     }
 }
 
-err archive_image_take_base(struct archive_image *self, struct bytes store)
+static err index_base(struct archive_image *self)
 {
     struct snapshot_facts facts;
-    TRY(bolt_file_open(&self->base, store, NULL));
-    TRY(bolt_file_check(&self->base, NULL));
-    TRY(snapshot_facts_read(&self->base, &facts, NULL));
+    TRY(snapshot_facts_read(&self->base.store, &facts, NULL));
     int64_t compacted = MAX(facts.scheduled, facts.finished);
     TRY(take_stored_changes(self, compacted));
     TRY(take_stored_leases(self));
@@ -242,70 +232,19 @@ err archive_image_take_base(struct archive_image *self, struct bytes store)
     return OK;
 }
 
-struct download {
-    struct archive_image *image;
-    struct archive *archive;
-    const char *folder;
-    struct io_bulk bulk;
-    uint64_t bytes;
-};
-
-static err download_fail(struct download *self, err e)
+err archive_image_take_base(struct archive_image *self, struct bytes store)
 {
-    /* The caller takes these to mean that the base is at fault. */
-    if (err_is(e, ERR_NOT_FOUND) || err_is(e, ERR_CORRUPT))
-        return archive_fail(self->archive, ERR_IO, "there is no folder %s", self->folder);
-    return archive_fail(self->archive, e, "cannot write a temporary file in %s: %s", self->folder,
-                        err_text(e));
-}
-
-static err download_content(void *ctx, const struct archive_name *name, struct bytes piece)
-{
-    struct download *self = ctx;
-    err e = piece.len ? io_bulk_write(&io_fs_real, &self->bulk, piece, self->bytes) : OK;
-    self->bytes += piece.len;
-    return e.code ? download_fail(self, e) : OK;
-}
-
-static err download_end(void *ctx, const struct archive_name *name, const struct archive_head *head)
-{
-    struct download *self = ctx;
-    void *address;
-    if (self->bytes <= SNAPSHOT_DIGEST_BYTES)
-        return archive_blame(self->archive, ERR_CORRUPT, name, "holds no snapshot");
-    err e = io_map(&io_fs_real, self->bulk.file, IO_MAP_READ, 0, self->bytes, &address);
-    if (e.code)
-        return download_fail(self, e);
-    self->image->mapped = bytes_of(address, self->bytes);
-    self->image->base_head = *head;
-    return OK;
-}
-
-static err download_run(struct download *self, const struct archive_name *name)
-{
-    char path[PATH_MAX];
-    (void)snprintf(path, sizeof(path), "%s/.etcd-backup-base-XXXXXX", self->folder);
-    self->image->mapped_file = self->bulk.file = mkostemp(path, O_CLOEXEC);
-    if (self->bulk.file < 0)
-        return download_fail(self, err_from_errno(errno));
-    (void)unlink(path);
-    const struct archive_visitor visitor = {
-        .content = download_content, .end = download_end, .ctx = self};
-    return archive_read(self->archive, name, 1, &visitor);
+    TRY(archive_base_take(&self->base, store));
+    return index_base(self);
 }
 
 err archive_image_load(struct archive_image *self, struct archive *archive,
                        const struct archive_name *base, const char *folder)
 {
-    CHECK(base->kind == ARCHIVE_BASE && base->last <= self->goal);
-    self->base_name = *base;
-    TRY(download_run(&(struct download){self, archive, folder}, base));
-    uint8_t digest[SNAPSHOT_DIGEST_BYTES];
-    struct bytes store = bytes_of(self->mapped.data, self->mapped.len - sizeof(digest));
-    CHECK(EVP_Digest(store.data, store.len, digest, NULL, EVP_sha256(), NULL));
-    if (memcmp(digest, bytes_end(store), sizeof(digest)) != 0 ||
-        archive_image_take_base(self, store).code)
-        return archive_blame(archive, ERR_CORRUPT, base, "holds a damaged snapshot");
+    CHECK(base->last <= self->goal);
+    TRY(archive_base_fetch(&self->base, archive, base, folder));
+    if (index_base(self).code)
+        return archive_blame(archive, ERR_CORRUPT, base, ARCHIVE_DAMAGED_BASE);
     if (self->base_revision < base->after || self->base_revision > base->last)
         return archive_blame(archive, ERR_MISMATCH, base, "holds a snapshot of another revision");
     return OK;

@@ -2,16 +2,16 @@
  *
  *     archive_image_init ──> archive_image_load ──> archive_image_replay ──> archive_image_write
  *
- * The base lies in a file without a name, and is mapped. Memory: about 150 bytes for each key that
- * exists, and the newest value of each key that has changed since the base.
+ * Memory: about 150 bytes for each key that exists, and the newest value of each key that has
+ * changed since the base.
  *
  * Thread: the archive's. */
 #pragma once
 
+#include "archive/base.h"
 #include "archive/replay.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "bolt/reader.h"
 
 /* A key's newest put, or a deletion of the goal's own revision. */
 struct archive_entry {
@@ -28,7 +28,7 @@ struct archive_lease {
     uint64_t keys;
 };
 
-/* A bump or a forced start's jump at which the base is compacted. All zero if there is none. */
+/* A bump or a forced start's jump, unless the base is compacted beyond it. Else all zero. */
 struct archive_jump {
     int64_t from; /* the last change before it; changes of deleted keys may have followed */
     int64_t to;
@@ -37,13 +37,10 @@ struct archive_jump {
 
 struct archive_image {
     int64_t goal;
-    struct archive_name base_name;
-    struct archive_head base_head;
+    struct archive_base base;
+    struct archive_base users; /* a later base with the goal's users; its name is zero if none */
     int64_t base_revision;
     struct archive_jump jump;
-    struct bytes mapped;
-    int mapped_file; /* -1: none */
-    struct bolt_file base;
 
     struct list entries;
     struct map keys;   /* hash -> struct archive_entry */
@@ -59,8 +56,7 @@ struct archive_image {
 void archive_image_init(struct archive_image *self, int64_t goal);
 void archive_image_done(struct archive_image *self);
 
-/* Fetches the base into `folder`, and checks all its pages. Its `last` must not be above the goal.
- * Fails: as archive_get; ERR_DISK_FULL and the like, for the folder. */
+/* The base's `last` must not be above the goal. Fails: as archive_base_fetch. */
 MUST err archive_image_load(struct archive_image *self, struct archive *archive,
                             const struct archive_name *base, const char *folder);
 /* The same for a snapshot in memory, which must outlive the image. Fails: ERR_CORRUPT. */
@@ -77,8 +73,8 @@ int64_t archive_image_last_change(const struct archive_image *self);
 /* For an image from before another's jump: whether it has the keys with which that jump began. */
 bool archive_image_precedes(const struct archive_image *self, struct archive_jump jump);
 
-/* Writes a snapshot with its SHA-256: compacted at the goal, without alarms, and with the base's
- * users and roles. Each lease gets its full TTL, or unknown_ttl_s.
+/* Writes a snapshot with its SHA-256: compacted at the goal, without alarms, and with the users
+ * and roles of `users`, or else of the base. Each lease gets its full TTL, or unknown_ttl_s.
  * Fails: as `sink`; ERR_LIMIT or ERR_CORRUPT if the base holds what no snapshot may. */
 MUST err archive_image_write(const struct archive_image *self, int64_t unknown_ttl_s,
                              err (*sink)(void *ctx, struct bytes piece), void *ctx);

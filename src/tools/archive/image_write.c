@@ -76,7 +76,7 @@ static err put_copy(struct writing *self, struct bytes root, const char *const *
     struct bolt_cursor at;
     uint8_t text[REVISION_KEY_BYTES_MAX];
     struct bytes goal = revision_key_put((struct revision_key){.main = self->image->goal}, text);
-    TRY(bolt_cursor_open_value(&at, &self->image->base, root, NULL));
+    TRY(bolt_cursor_open_value(&at, &self->image->base.store, root, NULL));
     for (bool found = true; found;) {
         struct bytes key, value;
         bool replaced = false;
@@ -92,6 +92,20 @@ static err put_copy(struct writing *self, struct bytes root, const char *const *
     return OK;
 }
 
+static err put_users(struct writing *self, struct bytes name)
+{
+    struct bolt_cursor at;
+    TRY(bolt_cursor_open(&at, &self->image->users.store, name, NULL));
+    while (true) {
+        struct bytes key, value;
+        bool found;
+        TRY(bolt_cursor_next(&at, &key, &value, &found, NULL));
+        if (!found)
+            return OK;
+        TRY(put(self, key, value));
+    }
+}
+
 static err put_bucket(struct writing *self, struct bytes name, struct bytes root)
 {
     static const char *const none[] = {NULL};
@@ -102,6 +116,8 @@ static err put_bucket(struct writing *self, struct bytes name, struct bytes root
         return put_leases(self);
     if (bytes_equal(name, BYTES_LIT("alarm"))) /* the base's may have ended long before the goal */
         return OK;
+    if (self->image->users.name.timeline && bytes_has_prefix(name, BYTES_LIT("auth")))
+        return put_users(self, name); /* auth, authRoles and authUsers */
     bool is_compacted = bytes_equal(name, BYTES_LIT("meta")) && self->image->goal > 1;
     return put_copy(self, root, is_compacted ? compaction : none);
 }
@@ -109,7 +125,7 @@ static err put_bucket(struct writing *self, struct bytes name, struct bytes root
 static err put_buckets(struct writing *self, struct bolt_extent *ret_extent)
 {
     struct bolt_cursor buckets;
-    TRY(bolt_cursor_open_buckets(&buckets, &self->image->base, NULL));
+    TRY(bolt_cursor_open_buckets(&buckets, &self->image->base.store, NULL));
     while (true) {
         struct bytes name, root;
         bool found;

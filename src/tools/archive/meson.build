@@ -3,6 +3,7 @@ archive_deps = [objects_dep, state_dep, crypto_dep, zstd_dep]
 archive_src = files(
   'archive.c',
   'arrivals.c',
+  'base.c',
   'catalog.c',
   'changes.c',
   'claim.c',

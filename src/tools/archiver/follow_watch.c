@@ -19,7 +19,7 @@
 #include "etcdserverpb.pb-c.h"
 
 #define BATCH_BYTES       (ARCHIVE_CONTENT_BYTES_MAX / 2)
-#define TICKS_PER_AUTH    10    /* etcd sends that question through raft */
+#define TICKS_PER_AUTH    10    /* while no key changes; etcd sends that question through raft */
 #define STALL_MS          30000 /* a watch that owes events and sends none is given up */
 #define LATE_MS           3000
 #define RETRY_MS_MIN      100
@@ -345,6 +345,7 @@ static err watch_loop(struct watch *self)
 {
     struct follow *follow = self->watcher->follow;
     uint64_t tick_ms = 0, ticks = 0;
+    int64_t asked_revision = 0;
     bool is_due = false;
     while (!self->has_ended && !atomic_load(&follow->stopping)) {
         uint64_t now_ms = clock_mono_ms();
@@ -366,7 +367,10 @@ static err watch_loop(struct watch *self)
         pause_if_needed(self);
         if (ticks_now) {
             tick_ms = now_ms + follow->settings.interval_ms;
-            TRY(tick(self, ticks++ % TICKS_PER_AUTH == 0));
+            /* A restore must know whether users had changed before these revisions. */
+            bool has_sealed = self->mark->position.revision != asked_revision;
+            asked_revision = self->mark->position.revision;
+            TRY(tick(self, ticks++ % TICKS_PER_AUTH == 0 || has_sealed));
         } else {
             io_loop_run_once(
                 self->link.ctl.loop,

@@ -162,7 +162,8 @@ static int64_t step_present(const void *drill)
     const struct drill *self = drill;
     struct arena *arena = &self->ctl->arena;
     const char *snapshot = arena_printf(arena, "%s/" SNAPSHOT_NAME, self->scratch);
-    struct snapshot_maker maker = {.unknown_ttl_s = UNKNOWN_TTL_S, .refuses_older_base = true};
+    struct snapshot_maker maker = {
+        .unknown_ttl_s = UNKNOWN_TTL_S, .refuses_older_base = true, .keeps_old_users = true};
     struct drill_reference reference = {0};
     AUTO(space_guard_done) struct space_guard guard = {0};
     volunteer_for_oom_kill();

@@ -85,7 +85,8 @@ static enum follow_drill_outcome attempt(const struct drill *drill, const char *
         (void)ctl_fail(CTL_ERROR, "%s", archive.failure);
         return FOLLOW_DRILL_FAILED;
     }
-    struct snapshot_maker maker = {.goal.until_ms = drill->notes->moment_ms, .unknown_ttl_s = 1};
+    struct snapshot_maker maker = {
+        .goal.until_ms = drill->notes->moment_ms, .unknown_ttl_s = 1, .keeps_old_users = true};
     int code = open_archive_init(&maker.source, drill->ctl, drill->place,
                                  (struct archive_horizon){INT64_MAX, maker.goal.until_ms});
     maker.source.archive.readers = MIN(maker.source.archive.readers, readers_max);

@@ -4,6 +4,7 @@ pitr_src = files(
   'open_archive.c',
   'snapshot_goal.c',
   'snapshot_maker.c',
+  'snapshot_users.c',
   'verify.c',
 )
 pitr_lib = static_library('pitr', pitr_src, dependencies: pitr_deps + [pitr_inc])

@@ -1,5 +1,6 @@
 #include "pitr/snapshot_maker.h"
 
+#include "pitr/snapshot_users.h"
 #include "state/default_bump.h"
 #include "tool/progress.h"
 
@@ -83,8 +84,7 @@ static int build_image(struct snapshot_maker *self)
         if (archive_is_unusable(e) && has_base && finds_other_changes(self, i))
             e = build_from(self, base, &has_base);
         if (err_ok(e) && is_fallback)
-            (void)fprintf(stderr,
-                          "Warning: took the older base of %s, with the users and roles of then\n",
+            (void)fprintf(stderr, "Warning: took the older base of %s\n",
                           open_archive_time(&self->source, base->time_ms));
         self->lacks_space = err_is(e, ERR_DISK_FULL);
         if (!tries_another)
@@ -170,6 +170,8 @@ int snapshot_maker_run(struct snapshot_maker *self, const char *path,
     int code = build_image(self);
     if (!code)
         code = check_jump(self);
+    if (!code)
+        code = snapshot_users_choose(self);
     if (!code)
         code = write_image(self);
     if (!code && report)

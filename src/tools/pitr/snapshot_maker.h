@@ -11,6 +11,7 @@ struct snapshot_maker {
     struct snapshot_goal goal;
     int64_t unknown_ttl_s;
     bool refuses_older_base; /* a damaged base is a failure, although an older one would do */
+    bool keeps_old_users;    /* those of the base, although they have changed (snapshot_users.h) */
 
     struct snapshot_output output;
     struct archive_image image;

@@ -19,7 +19,7 @@ import grpc
 from harness import foreign
 from harness.archives import ALL, DAY_NS, Archive, History, check_restore, keys_of, moment_between
 from harness.certificates import make_certificates
-from harness.client import Client, attempt, channel_to, rpc
+from harness.client import Client, attempt, channel_to, post, rpc
 from harness.cluster import Cluster
 from harness.faults import WRITE, Orders
 from harness.programs import etcdctl, run
@@ -343,6 +343,27 @@ def leases():
         assert [answer.grantedTTL for answer in answers] == [1000, 2000, 300]
 
 
+def a_moment_has_no_deleted_user():
+    """Neither the base nor the object of that revision knows of the deletion."""
+    archive = Archive(BACKUP)
+    with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster:
+        member = cluster.members[0]
+        etcdctl(CTL, member, "user", "add", "eve:secret")
+        follower = archive.follow(member.client, "--interval=1s")
+        follower.wait_for_log("took a base")
+        follower.wait_revision(1)
+        post(member, "auth/user/delete", {"name": "eve"})
+        with Client(member) as client:
+            revision = client.put(b"secret").header.revision
+            follower.wait_revision(client.put(b"later").header.revision)
+        follower.wait_for_log("took a base", count=2)
+        follower.stop()
+    archive.snapshot("--rev", revision)
+    with Restored(TOOLS, archive.output) as restored:
+        assert etcdctl(CTL, restored.members[0], "get", "", "--prefix", "--keys-only").stdout.split() == ["secret"]
+        assert etcdctl(CTL, restored.members[0], "user", "list").stdout == ""
+
+
 def tls_and_users():
     archive, folder = Archive(BACKUP), make_certificates(UTL)
     tls = ["--cacert", folder + "/ca.crt", "--cert", folder + "/root.crt", "--key", folder + "/root.key"]
@@ -381,7 +402,8 @@ def tls_and_users():
     assert users_at() == (["root"], False)
     assert users_at("--time", before) == (["eve", "root"], False)
     os.remove(archive.files("bases")[-1])
-    assert users_at() == (["eve", "root"], True)
+    assert "--old-users" in archive.refusal()
+    assert users_at("--old-users") == (["eve", "root"], True)
     for at, folders, files in os.walk(archive.place):
         assert not any(os.stat(os.path.join(at, name)).st_mode & 0o077 for name in [".", *folders, *files])
 
@@ -399,5 +421,5 @@ def wrong_arguments():
 if __name__ == "__main__":
     run_cases([times_and_gaps, another_history_with_the_same_id, pruning, pruning_after_a_wrong_clock,
                a_slow_watch_is_no_other_history, stop_while_the_target_hangs, target_away, large_revisions,
-               many_deletions, a_base_that_fails, leases, tls_and_users, wrong_arguments], only=CASES)
+               many_deletions, a_base_that_fails, leases, tls_and_users, a_moment_has_no_deleted_user, wrong_arguments], only=CASES)
     leave()

@@ -3,7 +3,8 @@ archive_programs = [etcd_exe, etcdctl_exe, etcdutl_exe, backup_exe]
 process_tests += [
   ['archive-kept', 'ordinary', [files('kept_test.py'), archive_programs], {'fronts': 0}],
   ['archive-follow', 'ordinary', [files('follow_test.py'), archive_programs, disk_fault, 'times_and_gaps',
-    'another_history_with_the_same_id', 'pruning', 'a_base_that_fails', 'tls_and_users', 'wrong_arguments']],
+    'another_history_with_the_same_id', 'pruning', 'a_base_that_fails', 'tls_and_users',
+    'a_moment_has_no_deleted_user', 'wrong_arguments']],
   ['archive-follow-all', 'release', [files('follow_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-follow-etcd', 'release', [files('follow_test.py'), archive_programs, disk_fault, '--etcd', '3.7'],
     {'build': 'plain'}],

@@ -1,0 +1,94 @@
+#include "pitr/snapshot_users.h"
+
+#include "tool/progress.h"
+
+#include <sys/param.h>
+
+/* The archiver stores its answer with the next object, one interval of a second later. An object
+ * that comes much later says nothing about the goal. */
+#define NEXT_OBJECT_MS 3000
+
+/* The object with the goal's revision, and the one after it. */
+struct neighbours {
+    int64_t goal;
+    struct archive_name own, next;
+};
+
+static err find_neighbours(void *ctx, const struct archive_name *name)
+{
+    struct neighbours *self = ctx;
+    if (name->id == ARCHIVE_ID_LAST_SIGHT)
+        return OK;
+    if (!self->own.timeline && name->after < self->goal)
+        self->own = *name;
+    else if (name->after >= MAX(self->own.last, self->goal))
+        self->next = *name;
+    return self->next.timeline ? ARCHIVE_ENOUGH : OK;
+}
+
+/* The highest `auth` that the cluster may have had at the goal. */
+static uint64_t auth_at_goal(struct snapshot_maker *self)
+{
+    struct archive *archive = &self->source.archive;
+    struct neighbours found = {.goal = self->goal.revision};
+    struct archive_head head;
+    if (found.goal <= self->image.base_revision ||
+        archive_walk(archive, self->goal.timeline->number, ARCHIVE_CHANGES, found.goal,
+                     find_neighbours, &found)
+            .code)
+        return self->image.auth;
+    const struct archive_name *next = &found.next;
+    bool is_later_note = next->after == next->last && next->time_ms > self->goal.until_ms;
+    if (!next->timeline || next->time_ms > found.own.time_ms + NEXT_OBJECT_MS || is_later_note ||
+        archive_get_head(archive, next, &head).code)
+        return self->image.auth;
+    return MAX(self->image.auth, head.position.auth);
+}
+
+/* Fails: ERR_NOT_FOUND if there is no such base that is intact; as archive_base_fetch. */
+static err fetch_users(struct snapshot_maker *self, uint64_t auth)
+{
+    struct archive *archive = &self->source.archive;
+    const struct archive_names *bases = &self->goal.timeline->bases;
+    for (const struct archive_name *base = bases->items; base < bases->items + bases->count;
+         base++) {
+        struct archive_head head;
+        if (base->last < self->image.base.name.last)
+            continue;
+        err e = archive_get_head(archive, base, &head);
+        if (err_ok(e) && head.position.auth < auth)
+            continue;
+        if (err_ok(e) && archive_auth_is_on(auth) && !archive_auth_is_on(head.position.auth))
+            break; /* the restored cluster would be open to everybody */
+        if (err_ok(e))
+            e = archive_base_fetch(&self->image.users, archive, base, self->output.folder);
+        if (!archive_is_unusable(e))
+            return e;
+        archive_base_done(&self->image.users);
+    }
+    return ERR_NOT_FOUND;
+}
+
+int snapshot_users_choose(struct snapshot_maker *self)
+{
+    struct archive_image *image = &self->image;
+    uint64_t base_auth = image->base.head.position.auth, recorded = image->auth;
+    if (base_auth == 0) /* etcd 3.4 has no such call */
+        return CTL_OK;
+    image->auth = auth_at_goal(self);
+    if (image->auth <= base_auth || self->keeps_old_users)
+        return CTL_OK;
+    progress_step("Reading the users");
+    /* Authentication may have been turned off just after the goal. */
+    bool was_on = archive_auth_is_on(MAX(recorded, base_auth));
+    err e =
+        was_on && !archive_auth_is_on(image->auth) ? ERR_NOT_FOUND : fetch_users(self, image->auth);
+    progress_end();
+    if (!err_is(e, ERR_NOT_FOUND))
+        return e.code ? ctl_fail(CTL_ERROR, "%s", self->source.archive.failure) : CTL_OK;
+    return ctl_fail(CTL_ERROR,
+                    "users or roles have changed between the base of %s and that moment, and no "
+                    "later base has that moment's. To take those of the earlier base, add "
+                    "--old-users, and repeat the changes before clients connect",
+                    open_archive_time(&self->source, image->base.name.time_ms));
+}
