@@ -53,6 +53,14 @@ static void pair_token_with_key(void)
         CHECK(unsetenv("AWS_SESSION_TOKEN") == 0);
 }
 
+/* Likewise a password belongs to one user. NAME:PASSWORD has its own, and beside a password from a
+ * later file it would count as a name. */
+static void pair_password_with_user(void)
+{
+    if (strchr(getenv("ETCDCTL_USER") ?: "", ':'))
+        CHECK(setenv("ETCDCTL_PASSWORD", "", false) == 0);
+}
+
 /* With stdio, because the file may be /dev/null or a pipe. */
 static int load_file(const char *path, struct arena *arena)
 {
@@ -90,7 +98,11 @@ static int load_files(const char *path, struct arena *arena)
         if (code)
             return code;
     }
-    return load_file(path, arena);
+    pair_password_with_user();
+    int code = load_file(path, arena);
+    if (!job_setting("ETCDCTL_PASSWORD", NULL)) /* an empty variable causes a warning */
+        CHECK(unsetenv("ETCDCTL_PASSWORD") == 0);
+    return code;
 }
 
 /* Without a command, a wrong word must fail as a wrong setting does. Other programs would print

@@ -288,6 +288,11 @@ def a_refused_login_names_its_setting(_):
             assert "ETCDCTL_USER='root:PASSWORD' in backup.secrets" in site.night(status=1).stderr, user
         site.settings["ETCDCTL_USER"] = "root:secret"
         site.night()
+        settings = Path(cluster.dir, "backup.conf")
+        settings.write_text("ETCDCTL_USER=root\nETCDCTL_PASSWORD=old\n")
+        settings.with_suffix(".secrets").write_text("ETCDCTL_USER='root:secret'\n")
+        assert "unrecognized" not in run(BACKUP, "--config", settings, environment={
+            "ETCDCTL_ENDPOINTS": cluster.members[0].client, "BACKUP_DIR": cluster.dir + "/other"}).stderr
 
 
 def main():
