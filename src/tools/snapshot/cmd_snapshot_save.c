@@ -4,6 +4,7 @@
 #include "snapshot/snapshot.h"
 #include "snapshot/snapshot_digest.h"
 #include "snapshot/snapshot_output.h"
+#include "snapshot/source_member.h"
 
 #include "base/clock.h"
 #include "base/crc.h"
@@ -15,8 +16,7 @@
 
 #include <unistd.h>
 
-#define YIELDING_NICE     10
-#define STATUS_TIMEOUT_MS 5000
+#define YIELDING_NICE 10
 
 struct saving {
     struct ctl *ctl;
@@ -59,8 +59,7 @@ static const char *receive(struct saving *self)
     const struct client_request request = {
         .method = &client_maintenance_snapshot,
         .message = &message.base,
-        .timeout_ms =
-            flag_given(&ctl->flags, "command-timeout") ? ctl_timeout_ms(ctl) : CLIENT_NO_TIMEOUT,
+        .timeout_ms = ctl_long_timeout_ms(ctl),
         .endpoint = CLIENT_ANY_ENDPOINT,
         .piece = on_piece,
         .pieces_pass = true,
@@ -148,58 +147,14 @@ int snapshot_save_quietly(struct ctl *ctl, const char *path,
     return saving_run(&(struct saving){.ctl = ctl, .path = path, .prepare = prepare, .ctx = ctx});
 }
 
-/* A shell's ETCDCTL_ENDPOINTS usually lists all members. Keeps the one with the newest data among
- * those that have a leader. Returns why there is none, or NULL. */
-static const char *choose_endpoint(struct ctl *ctl)
-{
-    const struct strings all = ctl->options.endpoints;
-    const Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    struct strings chosen = {0};
-    uint64_t cluster_id = 0;
-    int64_t revision = 0;
-    const char *refusal = "no voter answers";
-    for (unsigned i = 0; i < all.count; i++) {
-        const struct strings one = {all.items + i, 1};
-        const struct client_request call = {.method = &client_maintenance_status,
-                                            .message = &request.base,
-                                            .timeout_ms = STATUS_TIMEOUT_MS,
-                                            .endpoint = CLIENT_ANY_ENDPOINT};
-        const ProtobufCMessage *response = NULL;
-        const char *error = NULL;
-        if (ctl_connect(ctl, one) || ctl_try(ctl, &call, &response, &error))
-            continue;
-        const Etcdserverpb__StatusResponse *status = (const void *)response;
-        if (!status->leader)
-            refusal = arena_printf(
-                &ctl->arena,
-                "no member has a leader; to save what %s holds, name only that endpoint",
-                one.items[0]);
-        if (!status->header || !status->leader || status->islearner)
-            continue;
-        if (chosen.count && status->header->cluster_id != cluster_id)
-            return "they belong to different clusters";
-        if (!chosen.count || status->header->revision > revision) {
-            chosen = one;
-            cluster_id = status->header->cluster_id;
-            revision = status->header->revision;
-        }
-    }
-    if (chosen.count)
-        ctl->options.endpoints = chosen;
-    return chosen.count ? NULL : refusal;
-}
-
 int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strings args)
 {
     uint64_t begin_ns = clock_mono_ns();
     if (args.count != 1)
         return ctl_fail(CTL_BAD_ARGS, "snapshot save expects one argument <filename>");
-    const char *refusal = ctl->options.endpoints.count > 1 ? choose_endpoint(ctl) : NULL;
+    const char *refusal = source_member_choose(ctl, args.items[0]);
     if (refusal)
-        return ctl_fail(
-            CTL_INTERRUPTED,
-            "snapshot must be requested to one selected node, not multiple [%s ...]: %s",
-            ctl->options.endpoints.items[0], refusal);
+        return ctl_fail(CTL_INTERRUPTED, "%s", refusal);
     struct saving saving = {.ctl = ctl, .path = args.items[0]};
     int code = saving_run(&saving);
     if (code)

@@ -7,6 +7,7 @@ snapshot_src = files(
   'restoring.c',
   'snapshot_digest.c',
   'snapshot_output.c',
+  'source_member.c',
 )
 snapshot_lib = static_library('snapshot', snapshot_src, dependencies: snapshot_deps + [snapshot_inc])
 snapshot_dep = declare_dependency(link_with: snapshot_lib, dependencies: snapshot_deps + [snapshot_inc])

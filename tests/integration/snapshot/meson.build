@@ -3,6 +3,7 @@ process_tests += [
   ['snapshot-stream', 'essential', [files('stream_test.py'), etcd_exe], {'fronts': 32}],
   ['snapshot-stall', 'release', [files('stream_test.py'), etcd_exe, '--stall'], {'build': 'plain', 'fronts': 32}],
   ['snapshot-tools', 'ordinary', [files('tools_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe]],
+  ['snapshot-leaderless', 'ordinary', [files('leaderless_test.py'), etcd_exe, etcdctl_exe]],
   ['snapshot-files', 'ordinary', [files('files_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe], {'fronts': 0}],
   ['snapshot-damage', 'ordinary', [files('damage_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, '--files', '60',
     '--kills', '20']],
