@@ -8,6 +8,7 @@
 #include "datadir/staged_store.h"
 #include "io/marker.h"
 #include "raft/codec.h"
+#include "state/default_bump.h"
 #include "state/members_v2.h"
 #include "state/snapshot.h"
 #include "state/snapshot_stream.h"
@@ -15,20 +16,14 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#define MARGIN          INT64_C(1000000000)
-#define REVISIONS_PER_S 10000
-#define NOTE_NAME       "last-jump" /* INDEX FROM TO */
-#define SLICE_CHANGES   100000
-#define SLICE_BYTES     ((size_t)1 << 20)
+#define NOTE_NAME     "last-jump" /* INDEX FROM TO */
+#define SLICE_CHANGES 100000
+#define SLICE_BYTES   ((size_t)1 << 20)
 
-int64_t force_jump_target(int64_t revision, int64_t amount, uint64_t now_s)
+int64_t force_jump_target(int64_t revision, int64_t amount)
 {
-    int64_t step = amount < 0 ? MARGIN : amount;
-    if (step > ORIGIN_BUMPED_MAX - revision)
-        return 0;
-    if (amount >= 0 || now_s > ORIGIN_BUMPED_MAX / REVISIONS_PER_S)
-        return revision + step;
-    return MAX(revision + step, (int64_t)now_s * REVISIONS_PER_S);
+    int64_t step = amount < 0 ? FORCED_BUMP : amount;
+    return step > ORIGIN_BUMPED_MAX - revision ? 0 : revision + step;
 }
 
 /* ── The new store ──────────────────────────────────────────────────────────────────────────── */
@@ -62,7 +57,7 @@ static err copy_store(struct boot *boot, const struct staged_store *staged, int6
     TRY(snapshot_source_new(&moment, mvcc_store_pins(store), 0, &source));
     err e = feed(source, moment.view, staged->fed);
     snapshot_source_free(source);
-    return e.code ? e : storage_build_bump(staged->fed, revision);
+    return e.code ? e : storage_build_skip(staged->fed, revision);
 }
 
 static err stage(struct boot *boot, const struct boot_config *config, struct force_jump jump,
@@ -109,8 +104,7 @@ static void record(struct boot *boot, const struct boot_config *config, uint64_t
     wal_log_write_now(boot->log, batch, config->log_completions);
 }
 
-static err jump_alone(struct boot *boot, const struct boot_config *config, int64_t amount,
-                      uint64_t now_s)
+static err jump_alone(struct boot *boot, const struct boot_config *config, int64_t amount)
 {
     struct force_jump jump;
     TRY(force_new_apply(boot, &jump.index));
@@ -118,7 +112,7 @@ static err jump_alone(struct boot *boot, const struct boot_config *config, int64
     if (!raft_id_set_has(&conf.voters, boot->member_id))
         return ERR_MEMBER_NOT_FOUND;
     jump.from = mvcc_store_revision(boot->store.mvcc);
-    jump.to = force_jump_target(jump.from, amount, now_s);
+    jump.to = force_jump_target(jump.from, amount);
     if (!jump.to)
         return ERR_LIMIT;
     uint64_t term = MAX(boot->start.hard_state.term, 1);
@@ -147,13 +141,13 @@ static const char *remedy_for(err e)
 err force_jump_run(struct boot *boot, const struct boot_config *config, int64_t amount,
                    uint64_t now_s, const char **ret_reason)
 {
-    err e = jump_alone(boot, config, amount, now_s);
+    err e = jump_alone(boot, config, amount);
     boot_close_store(boot, config);
     boot_close_log(boot);
     if (err_is(e, ERR_MEMBER_NOT_FOUND))
         *ret_reason =
             "--force-new-cluster: this member was removed from its cluster; to keep its data, "
-            "restore the file of etcdutl snapshot salvage --replay-wal";
+            "restore the file of etcdutl snapshot salvage";
     else if (e.code)
         *ret_reason = arena_printf(
             &boot->arena,

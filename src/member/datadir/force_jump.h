@@ -1,4 +1,4 @@
-/* A forced start that leaves voters behind raises the revision, and marks it compacted. Those
+/* A forced start that leaves voters behind skips revisions (mvcc_view_find_gap). Those
  * voters may have given out later revisions. If this member gave them out again, a lock's fencing
  * token would fall, a stale compare-and-swap would succeed, and a watch would miss events.
  *
@@ -22,11 +22,8 @@ struct force_jump {
     int64_t from, to; /* `from` is the last revision that this member shares with the others */
 };
 
-/* The revision after the jump; 0 if it is too large. A negative `amount` asks for the default: the
- * time in tenths of a millisecond, and at least a billion more. The clock also passes the jumps of
- * recoveries that this member has missed. A finer one would exceed the 14 digits with which Lua's
- * clients write numbers. */
-int64_t force_jump_target(int64_t revision, int64_t amount, uint64_t now_s);
+/* The revision after the jump; 0 if it is too large. A negative `amount` asks for FORCED_BUMP. */
+int64_t force_jump_target(int64_t revision, int64_t amount);
 
 /* After boot_prepare. Closes log and store, which are to be observed again. Changes nothing if it
  * fails: ERR_DISK_FULL; ERR_CORRUPT; ERR_LIMIT; errors of files. *ret_reason is for people. */

@@ -92,7 +92,7 @@ static err range_begin(const struct request *request, const struct mvcc_view *vi
                        int64_t revision, const struct mvcc_range_options *options,
                        uint64_t *ret_seq, struct one_key *ret_key)
 {
-    TRY(mvcc_view_seq_of(view, revision, ret_seq));
+    TRY(mvcc_view_seq_for_client(view, revision, ret_seq));
     if (options->span.kind != MVCC_SPAN_KEY || !page_is_plain(options) || options->keys_only ||
         options->count_only)
         return OK;

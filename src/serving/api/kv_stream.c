@@ -242,7 +242,7 @@ static bool begin_job(struct request *request)
     unsigned budget = 1;
     uint64_t seq = 0;
     front_slice_begin(request, &slice, &budget);
-    err e = revlog_slice_end(&slice, mvcc_view_seq_of(view->mvcc, range->revision, &seq));
+    err e = revlog_slice_end(&slice, mvcc_view_seq_for_client(view->mvcc, range->revision, &seq));
     if (e.code)
         request_fail(request, e);
     if (e.code || slice.miss)

@@ -187,6 +187,11 @@ static err begin_wait(struct request *request, const struct v2_params *params)
     int64_t index = past.tree_end + (past.is_in_store ? view->mvcc->revision : 0);
     uint64_t asked = params->wait_index ?: (uint64_t)index + 1;
     int64_t from = asked < INT64_MAX ? (int64_t)asked : INT64_MAX;
+    int64_t gap_end = 0;
+    if (past.is_in_store && from > past.tree_end)
+        TRY(mvcc_view_find_gap(view->mvcc, from - past.tree_end - 1, &gap_end));
+    if (gap_end)
+        past.cleared = past.tree_end + gap_end - 1;
     if (from <= past.cleared) {
         const char *cause =
             arena_printf(&request->arena, "the requested history has been cleared [%llu/%lld]",

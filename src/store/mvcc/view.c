@@ -26,6 +26,28 @@ err mvcc_view_seq_of(const struct mvcc_view *self, int64_t revision, uint64_t *r
     return OK;
 }
 
+err mvcc_view_find_gap(const struct mvcc_view *self, int64_t revision, int64_t *ret_end)
+{
+    struct revlog_rows rows;
+    struct revlog_row next = {0};
+    uint64_t before;
+    bool found = false;
+    if (revision > 1 && revision > self->compact_revision && revision < self->revision) {
+        TRY(revlog_find_revision(self->log, revision - 1, self->seq, &before, NULL));
+        revlog_rows_begin(&rows, self->log, before + 1, self->seq);
+        TRY(revlog_rows_next(&rows, &next, &found, NULL));
+    }
+    *ret_end = found && next.main > revision + 1 ? next.main : 0;
+    return OK;
+}
+
+err mvcc_view_seq_for_client(const struct mvcc_view *self, int64_t revision, uint64_t *ret_seq)
+{
+    int64_t gap_end;
+    TRY(mvcc_view_find_gap(self, revision, &gap_end));
+    return gap_end ? ERR_COMPACTED : mvcc_view_seq_of(self, revision, ret_seq);
+}
+
 err mvcc_view_read(const struct mvcc_view *self, uint64_t seq, struct mvcc_record *ret_record,
                    struct revlog_fault *fault)
 {

@@ -62,6 +62,17 @@ struct mvcc_state {
  * Fails: ERR_FUTURE_REV, ERR_COMPACTED (below the compacted revision; that one itself is read). */
 MUST err mvcc_view_seq_of(const struct mvcc_view *self, int64_t revision, uint64_t *ret_seq);
 
+/* A forced start skips revisions that its lost members may have given out. A client that names one
+ * has seen writes that are lost. Nothing records such a gap: every other revision above the
+ * compacted one has a change. The gap's last revision does not count, so that a watch can resume at
+ * the gap's end, also after a later jump has dropped the change that ended it (omits_bumps).
+ * *ret_end: the first revision after the gap; 0 if the revision lies in none. */
+MUST err mvcc_view_find_gap(const struct mvcc_view *self, int64_t revision, int64_t *ret_end);
+/* As mvcc_view_seq_of, but fails with ERR_COMPACTED inside a gap. Not for applying an entry: etcd
+ * knows no gaps, and would apply the writes of a transaction that is refused here. */
+MUST err mvcc_view_seq_for_client(const struct mvcc_view *self, int64_t revision,
+                                  uint64_t *ret_seq);
+
 /* The key as it stood at s. *ret_found false: not there or dead; then *ret_state is untouched. */
 MUST err mvcc_view_find(const struct mvcc_view *self, struct bytes key, uint64_t s,
                         struct mvcc_state *ret_state, bool *ret_found, struct revlog_fault *fault);

@@ -10,7 +10,10 @@
 
 #define DEFAULT_BUMP  INT64_C(1000000000)
 #define BUMP_JUMP_MIN (DEFAULT_BUMP / 10) /* smaller bumps are the operator's own */
-/* Several restores may lie between two timelines. A jump to the clock's revision is far larger. */
+/* Of a forced start. A restore of an earlier snapshot passes four of them. The backups still take
+ * it for a jump if it follows the loss of many writes. */
+#define FORCED_BUMP (2 * BUMP_JUMP_MIN)
+/* Several restores may lie between two timelines. */
 #define DEFAULT_BUMPS_MAX 10
 
 /* Revisions that one cluster had without a restore in between. */

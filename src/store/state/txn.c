@@ -326,7 +326,8 @@ static err check_range(struct txn_run *self, const Etcdserverpb__RangeRequest *r
         return ERR_COMPACTED;
     if (range->revision < 0)
         return OK;
-    return mvcc_view_seq_of(&view, range->revision, &op->seq);
+    return self->store ? mvcc_view_seq_of(&view, range->revision, &op->seq)
+                       : mvcc_view_seq_for_client(&view, range->revision, &op->seq);
 }
 
 static err check_op(struct txn_run *self, const Etcdserverpb__RequestOp *request,

@@ -249,12 +249,17 @@ err storage_build_feed(struct storage_build *self, struct bytes piece, bool *ret
     return OK;
 }
 
+err storage_build_skip(struct storage_build *self, int64_t revision)
+{
+    const struct mvcc_import change = {.main = revision};
+    return self->sorted ? sorted_import_append_linked(self->sorted, &change, 0, false)
+                        : mvcc_store_import(self->store, &change);
+}
+
 err storage_build_bump(struct storage_build *self, int64_t revision)
 {
     uint8_t room[REVISION_KEY_BYTES_MAX];
-    const struct mvcc_import change = {.main = revision};
-    TRY(self->sorted ? sorted_import_append_linked(self->sorted, &change, 0, false)
-                     : mvcc_store_import(self->store, &change));
+    TRY(storage_build_skip(self, revision));
     return mvcc_store_import_bucket(
         self->store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
         revision_key_put((struct revision_key){.main = revision}, room));

@@ -51,8 +51,10 @@ MUST err storage_build_load(struct storage_build *self, const struct bolt_file *
 /* In place of load, and only without_index: the next bytes of a stream (state/snapshot_stream.h).
  * *ret_is_whole: they were its last. Fails: as snapshot_stream_feed; ERR_DISK_FULL; ERR_IO. */
 MUST err storage_build_feed(struct storage_build *self, struct bytes piece, bool *ret_is_whole);
-/* After load or feed, as etcd's --bump-revision with --mark-compacted: one change without a key at
- * this revision, and all before it compacted. Fails: ERR_CORRUPT if the store has reached it. */
+/* After load or feed: adds one change without a key at this revision, which leaves a gap before it.
+ * Fails: ERR_CORRUPT if the store has reached it. */
+MUST err storage_build_skip(struct storage_build *self, int64_t revision);
+/* The same, with all before it compacted, as etcd's --bump-revision with --mark-compacted. */
 MUST err storage_build_bump(struct storage_build *self, int64_t revision);
 /* For what the caller imports itself. */
 struct mvcc_store *storage_build_store(struct storage_build *self);

@@ -149,9 +149,16 @@ static err enter_one(struct watch_hub *hub, const struct mvcc_view *view,
         watcher_compacted(hub, number, view->compact_revision);
         return OK;
     }
+    int64_t gap_end = 0;
+    err e = watcher->replays ? mvcc_view_find_gap(view, least - 1, &gap_end) : OK;
+    if (gap_end) {
+        watcher_compacted(hub, number, gap_end);
+        return OK;
+    }
     watcher->has_turn = true;
     bool batches = watcher->replays || is_slow(stream, hub->now_ms);
-    err e = revlog_find_revision(view->log, least - 1, view->seq, &before, NULL);
+    if (err_ok(e))
+        e = revlog_find_revision(view->log, least - 1, view->seq, &before, NULL);
     struct watch_walk *walk =
         err_ok(e) ? walk_for(hub, before + 1, view->compact_revision, batches) : NULL;
     if (walk) {

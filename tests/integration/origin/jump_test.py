@@ -8,19 +8,19 @@ import os
 import shutil
 import signal
 import sys
-import time
 from pathlib import Path
 
-from harness import faults, membership, rot, v2
+from harness import faults, foreign, membership, rot, v2
 from harness.client import Client, error_of, rpc, wait_leader, wait_same
 from harness.origins import Stopped, jumps_of, keep_copy, shown, wait_one_history, write
 from harness.programs import run
 from harness.verdict import leave, run_cases
 from harness.waiting import PATIENCE_S, wait_for
+from harness.watching import Stream
 
 ETCD, ETCDUTL, LIBRARY, *ONLY = sys.argv[1:]
 FORCE, AMOUNT = "--force-new-cluster", "--force-new-cluster-bump-amount"
-BILLION = 10**9
+JUMP = 200_000_000
 
 
 def survivor_of(cluster, writes=3):
@@ -45,7 +45,7 @@ def copy_of(member):
     return member.dir + ".kept"
 
 
-def all_data_stays_and_the_revision_follows_the_clock():
+def all_data_stays_and_the_revision_jumps():
     with Stopped(ETCD, 3, ["--enable-v2"]) as cluster, cluster.logs_on_failure():
         first = cluster.start().members[0]
         with Client(first) as client:
@@ -55,10 +55,9 @@ def all_data_stays_and_the_revision_follows_the_clock():
             v2.call(first.client, "PUT", "/old", value="v2")
         cluster.halt()
         survivor, revision = survivor_of(cluster)
-        began_s = int(time.time())
         survivor.start().wait_healthy()
         raised = shown(survivor)[0]
-        assert jumps_of(survivor) == [(revision, raised)] and began_s <= raised / 10000 <= time.time()
+        assert jumps_of(survivor) == [(revision, raised)] and raised == revision + JUMP
         with Client(survivor) as client:
             assert [(kv.key, kv.lease) for kv in client.get(b"a", end=b"z").kvs] == [(b"key", 0), (b"leased", 7)]
             assert client.get(b"key").kvs[0].mod_revision == revision
@@ -73,7 +72,74 @@ def all_data_stays_and_the_revision_follows_the_clock():
         assert wait_same(cluster.members) == raised + 1
         cluster.halt()
         os.remove(survivor.dir + "/member/forced")
-        assert shown(survivor.start())[0] == raised + 1 + BILLION, "the clock alone does not pass the first jump"
+        assert shown(survivor.start())[0] == raised + 1 + JUMP
+
+
+def check_gaps(member, shared, gaps):
+    """`shared` is the last revision before the first gap. Each gap is a range of skipped revisions."""
+    def in_transaction(revision, *writes):
+        read = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"key", revision=revision))
+        return error_of(client.txn, read, *writes)
+
+    with Client(member) as client:
+        stream = Stream(client)
+        for revision in shared - 1, shared, *(gap.stop for gap in gaps):
+            assert client.get(b"key", revision=revision).kvs[0].mod_revision <= revision
+            assert not in_transaction(revision)
+            watch = stream.create(b"key", start=revision + 1).watch_id
+            following = next((gap.stop + 1 for gap in gaps if gap.start == revision + 1), revision + 1)
+            assert stream.wait_events(watch, 1)[0].revision == following
+        for gap in gaps:
+            for revision in gap[0], gap[4], gap[-2]:
+                assert "compacted" in str(error_of(client.get, b"key", revision=revision))
+                assert "compacted" in str(error_of(client.get, b"a", end=b"z", revision=revision))
+                assert "compacted" in str(in_transaction(revision))
+                watch = stream.create(b"key", start=revision + 1).watch_id
+                ended = wait_for(lambda: [r for r in stream.of(watch) if r.canceled], "the watch ends")[0]
+                assert ended.compact_revision in (gap.stop, gap.stop + 1) and not stream.events(watch)
+        put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"other"))
+        assert not in_transaction(gaps[0][0], put), "etcd applies a transaction that writes"
+        stream.close()
+
+
+def only_the_skipped_revisions_count_as_compacted():
+    with Stopped(ETCD, 3, ["--enable-v2"]) as cluster, cluster.logs_on_failure():
+        survivor, shared = survivor_of(cluster)
+        gaps = [range(shared + 1, write(survivor.start(), 1) - 1)]
+        check_gaps(survivor, shared, gaps)
+        assert v2.call(survivor.client, "GET", "/a", wait="true", waitIndex=shared + 1000)[2]["errorCode"] == 401
+
+        cluster.members[:] = [survivor]
+        joined = membership.add_learner(cluster, "new", ETCD).start()
+        membership.wait_voter(joined)
+        check_gaps(joined, shared, gaps)
+        before = wait_same(cluster.members)
+        cluster.halt()
+        joined.flags = [FORCE]
+        gaps.append(range(before + 1, write(joined.start(), 1) - 1))
+        check_gaps(joined, shared, gaps)
+
+
+def etcd_joins_a_store_with_a_gap():
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        survivor, shared = survivor_of(cluster)
+        write(survivor.start(), 1)
+        cluster.members[:] = [survivor]
+        joined = membership.new_member(cluster, "new", foreign.etcd("3.7"))
+        membership.add(cluster, survivor, joined, "--learner")
+        joined.start()
+        with Client(survivor) as client:
+            wait_for(lambda: membership.ctl(survivor, "member", "promote", membership.id_of(survivor, joined))[0] == 0,
+                     "etcd votes")
+            joined.wait_healthy()
+            client.txn(rpc.RequestOp(request_range=rpc.RangeRequest(key=b"key", revision=shared + 2)),
+                       rpc.RequestOp(request_put=rpc.PutRequest(key=b"key")))
+            for compacted in shared - 1, shared + 1000, shared + JUMP, shared + JUMP + 2:
+                write(survivor, 1)
+                wait_same(cluster.members)
+                client.compact(compacted, physical=True)
+            write(survivor, 1)
+            wait_same(cluster.members)
 
 
 def the_flag_sets_the_amount():
@@ -188,7 +254,8 @@ def tools_take_a_cluster_with_two_replicas():
 
 
 if __name__ == "__main__":
-    leave(run_cases([all_data_stays_and_the_revision_follows_the_clock, the_flag_sets_the_amount,
+    leave(run_cases([all_data_stays_and_the_revision_jumps, only_the_skipped_revisions_count_as_compacted,
+                     etcd_joins_a_store_with_a_gap, the_flag_sets_the_amount,
                      an_interrupted_start_jumps_once, a_full_disk_prevents_the_jump, damage_prevents_the_jump,
                      old_members_stay_out_until_the_operator_undoes_it, tools_take_a_cluster_with_two_replicas],
                     only=ONLY))
