@@ -181,14 +181,35 @@ static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
     arena_done(&arena);
 }
 
+/* The ID of a NOSPACE that names no member; 0: there is none. */
+static uint64_t alarmed_stranger(const struct replica *self)
+{
+    const struct alarms *alarms = state_alarms(self->state);
+    for (size_t i = 0; i < alarms->count; i++)
+        if (alarms->items[i].type == ALARM_NOSPACE && alarms->items[i].member_id &&
+            !membership_find(state_members(self->state), alarms->items[i].member_id))
+            return alarms->items[i].member_id;
+    return 0;
+}
+
 void relief_note_alarm(struct replica *self, struct bytes request)
 {
     struct relief *relief = &self->relief;
+    uint64_t stranger = alarmed_stranger(self);
+    relief->keeps_stranger =
+        stranger && (relief->keeps_stranger || (request_raises_no_space(request, stranger) &&
+                                                !request_is_quota_alarm(request)));
     if (!disk_alarm_is_raised(self, self->member_id))
         relief->alarm_cause = CAUSE_NONE;
     else if (request_raises_no_space(request, self->member_id) &&
              relief->alarm_cause != CAUSE_OTHER)
         relief->alarm_cause = request_is_quota_alarm(request) ? CAUSE_QUOTA : CAUSE_OTHER;
+}
+
+void relief_note_restore(struct replica *self)
+{
+    if (disk_alarm_is_raised(self, self->member_id))
+        self->relief.alarm_cause = CAUSE_QUOTA;
 }
 
 static void wait_for_room(struct replica *self)
@@ -217,19 +238,12 @@ bool relief_holds_writes(const struct replica *self)
 static uint64_t alarmed_member(const struct replica *self)
 {
     bool is_own = disk_alarm_is_raised(self, self->member_id);
-    if (!self->settings.compaction.quota_percent)
-        return is_own && self->relief.alarm_cause == CAUSE_QUOTA &&
-                       in_use(self) < share_of_quota(self, AMPLE_PERCENT)
-                   ? self->member_id
-                   : 0;
-    if (is_own)
+    bool relieves = self->settings.compaction.quota_percent != 0;
+    if (!relieves && in_use(self) >= share_of_quota(self, AMPLE_PERCENT))
+        return 0;
+    if (is_own && (relieves || self->relief.alarm_cause == CAUSE_QUOTA))
         return self->member_id;
-    const struct alarms *alarms = state_alarms(self->state);
-    for (size_t i = 0; self->leading && i < alarms->count; i++)
-        if (alarms->items[i].type == ALARM_NOSPACE && alarms->items[i].member_id &&
-            !membership_find(state_members(self->state), alarms->items[i].member_id))
-            return alarms->items[i].member_id;
-    return 0;
+    return self->leading && (relieves || !self->relief.keeps_stranger) ? alarmed_stranger(self) : 0;
 }
 
 static void lift_alarm(struct replica *self)

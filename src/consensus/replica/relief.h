@@ -24,7 +24,8 @@
  *     alone has raised it, once a tenth of the quota is free. etcd's tools disarm it after a
  *     defragmentation, which they skip because our files shrink by themselves. Any other alarm
  *     stays, because people raise it by hand to stop writes. After a start, the cause is known only
- *     if the log still has the entry.
+ *     if the log still has the entry. An alarm from a restored snapshot counts as the quota's,
+ *     and so does one of an ID that is no member's, unless its cause is known.
  *
  * A part of struct replica; private to this folder. */
 #pragma once
@@ -51,6 +52,7 @@ struct relief {
     bool told_full;       /* since the store was last below the low mark */
 
     enum { CAUSE_NONE, CAUSE_QUOTA, CAUSE_OTHER } alarm_cause; /* of this member's NOSPACE */
+    bool keeps_stranger; /* the NOSPACE of an ID that is no member's was not raised by the quota */
     uint64_t raise_ms;   /* when waiting writes may raise the alarm; 0: they need not wait */
     uint64_t lift_ms;    /* when an alarm may be lifted; 0: none is due */
     uint64_t lifting_id; /* the member whose alarm it has proposed to lift; 0: none */
@@ -61,6 +63,8 @@ void relief_run(struct replica *self);
 /* Rule 6: the entry of an alarm was applied, or found in the log at a start. Among the entries
  * since the alarm was last lifted, the order does not matter. */
 void relief_note_alarm(struct replica *self, struct bytes request);
+/* Rule 6: this is the first start after a restore. */
+void relief_note_restore(struct replica *self);
 /* The bytes that can be written before the quota counts as full by rule 4. May be negative. */
 int64_t relief_free_bytes(const struct replica *self);
 /* Rule 5. */

@@ -200,6 +200,8 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
     own_history_init(self, config);
     auth_peers_init(self, config);
     disk_recall_alarms(self);
+    if (!config->start.began_empty && config->start.hard_state.term == HISTORY_FIRST_TERM)
+        relief_note_restore(self);
     if (config->start.is_rolled_back && !BUG(rollback_forgotten))
         rollback_resume(self);
     state_watch_leases(self->state, leases_on_removed, self);
