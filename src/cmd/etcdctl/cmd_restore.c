@@ -44,6 +44,8 @@ const struct flag restore_flags[] = {
     RESTORING_BUMP_FLAGS(O),
     BOOL_FLAG(O, set_aside, "set-aside",
               "replace a stopped member, and keep its data in " SET_ASIDE_FOLDER " for an undo"),
+    BOOL_FLAG(O, disable_auth, "disable-auth",
+              "go on if the snapshot has authentication off, and the replaced data has it on"),
     {0},
 };
 #undef O
@@ -210,6 +212,7 @@ static void print_command(const struct restore_command_options *options,
     if (!restore->has_default_bump)
         (void)fprintf(stderr, " %s", restoring_bump_flags(restore->bump_revision, arena));
     (void)fputs(restore->sets_aside ? " --set-aside" : "", stderr);
+    (void)fputs(restore->may_disable_auth ? " --disable-auth" : "", stderr);
     (void)fputs(restore->skip_hash_check ? " --skip-hash-check\n" : "\n", stderr);
 }
 
@@ -386,7 +389,7 @@ static void print_undo(const struct restore_command_options *options, struct res
         old = (struct set_aside_list){.newest = "OLD",
                                       .newest_wal = undo.wal_dir[0] ? "OLD_WAL" : ""};
     undo.snapshot = old.is_etcds ? "undo.db" : arena_printf(arena, "%s/undo.db", old.newest);
-    undo.skip_hash_check = false;
+    undo.skip_hash_check = undo.may_disable_auth = false;
     undo.initial_cluster_token = new_token("undone", restore_token(&undo, arena), 0, arena);
     undo.has_default_bump = false;
     /* Rounded, so that hosts agree even if each has restored a backup of its own. */
@@ -432,10 +435,11 @@ static int resolve(struct ctl *ctl, const struct restore_command_options *option
                                            "ETCD_INITIAL_ADVERTISE_PEER_URLS", service.peer_urls);
     restore->skip_hash_check = options->skip_hash_check;
     restore->sets_aside = options->set_aside;
+    restore->may_disable_auth = options->disable_auth;
     if (!restore->name[0])
         restore->name = "default";
     if (!restore->advertise_peer_urls[0])
-        restore->advertise_peer_urls = "http://localhost:2380";
+        restore->advertise_peer_urls = RESTORE_DEFAULT_PEER_URL;
     code = resolve_dirs(options, &service, arena, restore);
     if (code == CTL_OK)
         code = restoring_set_bump(&ctl->own_flags, options->bump_revision, options->mark_compacted,
@@ -459,8 +463,6 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
                                       .ret_origin = &origin,
                                       .ret_replaced = &replaced};
     const char *hosts_token = "";
-    if (args.count)
-        return ctl_fail(CTL_BAD_ARGS, "restore takes no arguments");
     int code = resolve(ctl, options, &restore, &hosts_token);
     const char *where =
         code && restore.data_dir[0] ? set_aside_whereabouts(restore.data_dir, &ctl->arena) : NULL;

@@ -7,7 +7,7 @@ struct restore_command_options {
     const char *backup_dir, *data_dir, *wal_dir, *name, *initial_cluster, *token,
         *advertise_peer_urls, *settings;
     int64_t bump_revision;
-    bool mark_compacted, skip_hash_check, set_aside;
+    bool mark_compacted, skip_hash_check, set_aside, disable_auth;
 };
 extern const struct flag restore_flags[];
 int command_run_restore(struct ctl *ctl, const void *options, struct strings args);

@@ -13,8 +13,9 @@ const struct flag salvage_flags[] = {
         "the member's data directory, or a folder that a repair or a restore has kept (required)"),
     STRING_FLAG(O, wal_dir, "wal-dir", "",
                 "directory of the write-ahead log, if outside the data directory"),
-    BOOL_FLAG(O, replay_wal, "replay-wal",
-              "also apply the later entries of the write-ahead log, which must be intact"),
+    FLAG_ROW_(FLAG_BOOL, bool, O, replay_wal, "replay-wal", 0, "true",
+              "also apply the later entries of the write-ahead log; if the flag is given, fail "
+              "unless that log is intact"),
     {0},
 };
 #undef O
@@ -25,9 +26,7 @@ static void tell_what_it_may_lack(const struct salvage_result *result)
         (void)fprintf(stderr, SALVAGE_NEWER_DB ".\n", result->newer_db);
     else if (result->log_index > result->index)
         (void)fprintf(stderr,
-                      "It lacks entries %" PRIu64 " to %" PRIu64
-                      " of the write-ahead log, which is "
-                      "readable. To keep them, start the member instead, or add --replay-wal.\n",
+                      "It lacks entries %" PRIu64 " to %" PRIu64 " of the write-ahead log.\n",
                       result->index + 1, result->log_index);
     else if (result->log_index == result->index)
         (void)fprintf(stderr,
@@ -52,15 +51,24 @@ int etcdutl_run_salvage(struct ctl *ctl, const void *opaque, struct strings args
         return ctl_fail(CTL_BAD_ARGS, "snapshot salvage requires exactly one argument");
     if (!*options->data_dir)
         return ctl_fail(CTL_ERROR, "required flag(s) \"data-dir\" not set");
-    const struct salvage_options salvage = {options->data_dir, options->wal_dir, args.items[0],
-                                            options->replay_wal};
+    struct salvage_options salvage = {options->data_dir, options->wal_dir, args.items[0],
+                                      options->replay_wal};
     struct salvage_result result;
-    const char *why;
+    const char *why = NULL, *why_without = NULL;
     progress_step_polled("Writing", offline_fs_written_bytes);
     err e = salvage_run(&salvage, &ctl->arena, &result, &why);
+    bool leaves_log_out = (err_is(e, ERR_MISMATCH) || err_is(e, ERR_CORRUPT)) &&
+                          !flag_given(&ctl->own_flags, "replay-wal");
+    if (leaves_log_out) {
+        salvage.replays_log = false;
+        e = salvage_run(&salvage, &ctl->arena, &result, &why_without);
+        why = err_is(e, ERR_CORRUPT) ? why_without : why;
+    }
     progress_end();
     if (e.code)
         return ctl_fail(CTL_ERROR, "%s", why);
+    if (leaves_log_out && !result.newer_db)
+        (void)fprintf(stderr, "Warning: %s\n", why);
     if (strcmp(ctl->options.write_out, "json") == 0)
         (void)printf("{\"revision\":%" PRId64 ",\"index\":%" PRIu64 "}\n", result.revision,
                      result.index);

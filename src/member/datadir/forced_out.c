@@ -14,7 +14,7 @@ const char *forced_out_remedy(const char *member_dir, struct arena *arena)
     return arena_printf(
         arena,
         "keep the data directory, and save it with etcdutl snapshot salvage FILE --data-dir DIR "
-        "--replay-wal before you add this host again. If the forcing was a mistake, stop all "
+        "before you add this host again. If the forcing was a mistake, stop all "
         "members of the new cluster, delete %s/" FORCED_OUT_NAME
         " on each old member, and start those",
         member_dir);

@@ -2,6 +2,7 @@
 
 #include "auth/auth_decide.h"
 #include "credentials/password.h"
+#include "state/snapshot_load.h"
 #include "wire/binary.h"
 #include "wire/decode.h"
 
@@ -173,8 +174,7 @@ void stored_users_init(struct stored_users *self, const struct bolt_file *db)
     struct bytes value;
     *self = (struct stored_users){.db = db};
     arena_init(&self->arena, 4096);
-    self->enabled = bolt_bucket_find(db, BYTES_LIT("auth"), BYTES_LIT("authEnabled"), &value) &&
-                    bytes_equal(value, BYTES_LIT("\1"));
+    self->enabled = snapshot_has_auth(db);
     if (bolt_bucket_find(db, BYTES_LIT("auth"), BYTES_LIT("authRevision"), &value) &&
         value.len == 8)
         self->revision = bytes_get_be64(value.data);

@@ -134,6 +134,13 @@ err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret
     return OK;
 }
 
+bool snapshot_has_auth(const struct bolt_file *file)
+{
+    struct bytes value;
+    return bolt_bucket_find(file, BYTES_LIT("auth"), BYTES_LIT("authEnabled"), &value) &&
+           bytes_equal(value, BYTES_LIT("\1"));
+}
+
 int64_t snapshot_pending_bump(const struct bolt_file *file, const struct snapshot_facts *facts)
 {
     struct bytes key, value;

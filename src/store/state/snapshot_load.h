@@ -38,6 +38,8 @@ struct snapshot_facts {
 /* The bytes in *ret_facts point into the file. */
 MUST err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret_facts,
                              struct bolt_fault *fault);
+/* Whether authentication is on. Safe in a file that is not checked; damage counts as off. */
+bool snapshot_has_auth(const struct bolt_file *file);
 /* The revision of the bump that ends the file, if its compaction is still to come; else 0. That
  * compaction drops earlier bumps, so a restore and an import of this file omit them. */
 int64_t snapshot_pending_bump(const struct bolt_file *file, const struct snapshot_facts *facts);

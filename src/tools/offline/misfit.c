@@ -44,7 +44,7 @@ static const char *describe_member(const char *path, struct arena *arena)
     if (holds(member, "store", arena))
         return arena_printf(arena,
                             "a member's data, and no snapshot; make one with `etcdutl snapshot "
-                            "salvage FILE --data-dir %s%s%s --replay-wal`",
+                            "salvage FILE --data-dir %s%s%s`",
                             path, holds(member, "wal", arena) ? "" : " --wal-dir ",
                             holds(member, "wal", arena) ? ""
                             : *copy                     ? copy

@@ -61,8 +61,13 @@ static err refuse(struct restoring *self, err e, const char *what)
 
 const char *restore_token(const struct restore_options *options, struct arena *arena)
 {
+    struct cluster_list list;
+    const char *unused, *cluster = config_list_text(arena, options->initial_cluster);
+    bool is_default_member =
+        err_ok(cluster_list_parse(arena, cluster, &list, &unused)) && list.count == 1 &&
+        strcmp(url_list_join(arena, &list.members[0].peer_urls), RESTORE_DEFAULT_PEER_URL) == 0;
     return arena_printf(arena, "%s%s", options->initial_cluster_token,
-                        options->has_default_bump ? "-bumped" : "");
+                        options->has_default_bump && !is_default_member ? "-bumped" : "");
 }
 
 static err check_members(struct restoring *self)
@@ -187,32 +192,43 @@ static struct restore_replaced read_replaced(const struct restoring *self)
 {
     AUTO(snapshot_file_close) struct snapshot_file db = {0};
     struct arena *arena = self->arena;
-    struct salvage_options options = {.replays_log = true};
+    struct salvage_options options = {0};
     int64_t etcds = 0;
     const char *unused;
     options.data_dir = set_aside_last_used(&self->aside, &options.wal_dir);
     if (!options.data_dir)
         return (struct restore_replaced){0};
-    int64_t ours = salvage_revision(&options, arena);
-    options.replays_log = false;
-    ours = ours ?: salvage_revision(&options, arena);
+    const struct salvage_glance ours = salvage_glance(&options, arena);
     const char *path = arena_printf(arena, "%s/snap/db", options.data_dir);
     bool has_read_db = err_ok(snapshot_file_glance(&db, path, arena, &unused)) &&
                        err_ok(snapshot_file_revision(&db, &etcds));
     bool has_store = access(arena_printf(arena, "%s/store", options.data_dir), F_OK) == 0;
-    return (struct restore_replaced){.revision = MAX(ours, etcds),
-                                     .is_unreadable = has_store ? !ours : !has_read_db};
+    bool is_etcds = has_read_db && (!ours.revision || ours.has_newer_db);
+    return (struct restore_replaced){.revision = MAX(ours.revision, etcds),
+                                     .is_unreadable = has_store ? !ours.revision : !has_read_db,
+                                     .has_auth =
+                                         is_etcds ? snapshot_has_auth(&db.bolt) : ours.has_auth};
+}
+
+static err check_auth(struct restoring *self, struct restore_replaced replaced)
+{
+    if (!replaced.has_auth || self->options->may_disable_auth ||
+        snapshot_has_auth(&self->file.bolt))
+        return OK;
+    *self->ret_reason =
+        "this host's data has authentication on, and the snapshot has it off, so any client could "
+        "read and change all keys; nothing was changed. Restore a newer snapshot. Or add "
+        "--disable-auth, and run `etcdctl auth enable` before clients can connect";
+    return ERR_USAGE;
 }
 
 /* Clients may have seen every revision of the data that is replaced. */
-static err check_bump(struct restoring *self)
+static err check_bump(struct restoring *self, struct restore_replaced replaced)
 {
     const struct restore_options *options = self->options;
     int64_t saved;
-    if (!options->bump_revision || !self->sets_aside ||
-        snapshot_file_revision(&self->file, &saved).code)
+    if (!options->bump_revision || snapshot_file_revision(&self->file, &saved).code)
         return OK;
-    struct restore_replaced replaced = read_replaced(self);
     if (replaced.revision > saved &&
         (uint64_t)(replaced.revision - saved) >= options->bump_revision)
         replaced.sufficient_bump = default_bump_passing(saved, replaced.revision);
@@ -453,7 +469,11 @@ static err make_all(struct restoring *self)
         TRY(copy_member(self, self->options->member));
     else if (!self->file.map)
         TRY(blame_running(self, copy_v2_backup(self)));
-    TRY(check_bump(self));
+    if (self->sets_aside) {
+        const struct restore_replaced replaced = read_replaced(self);
+        TRY(check_auth(self, replaced));
+        TRY(check_bump(self, replaced));
+    }
     TRY(self->options->for_etcd ? make_snap(self) : make_store(self, self->unfinished, BYTES_NONE));
     snapshot_file_close(&self->file); /* a member's copy lies in the directory that is renamed */
     err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;

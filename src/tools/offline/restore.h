@@ -15,13 +15,16 @@
 #include "state/members.h"
 #include "state/origin.h"
 
+#define RESTORE_DEFAULT_PEER_URL "http://localhost:2380"
+
 struct export_options;
 
-/* What a restore with a bump and sets_aside has found. */
+/* What a restore with sets_aside has found. */
 struct restore_replaced {
     int64_t revision;         /* of set_aside_last_used; 0: not known */
     uint64_t sufficient_bump; /* not 0: the bump does not pass it; the default one then fails */
     bool is_unreadable;       /* there is such data, and `revision` may be far too low */
+    bool has_auth;            /* authentication is on there */
 };
 
 struct restore_options {
@@ -38,6 +41,7 @@ struct restore_options {
     bool
         sets_aside; /* a stopped member in the directories is kept (set_aside.h), and no obstacle */
     bool skip_hash_check;
+    bool may_disable_auth;                 /* although the replaced data has it on */
     uint64_t bump_revision;                /* the earlier revisions are marked as compacted */
     bool has_default_bump;                 /* nobody has chosen that number; see restore_token */
     struct restore_replaced *ret_replaced; /* may be NULL */
@@ -48,7 +52,9 @@ struct restore_options {
 };
 
 /* The token from which the IDs follow. The default bump adds a suffix. etcd's tool does not bump by
- * default, and a member that it has restored would otherwise join with other revisions. */
+ * default, and a member that it has restored would otherwise join with other revisions. A lone
+ * member with the default peer URL keeps etcd's IDs, because runbooks name them. Any other lone
+ * member may be the first host of a grown cluster, whose other hosts know the same IDs. */
 const char *restore_token(const struct restore_options *options, struct arena *arena);
 /* Whether this is a folder as `ETCDCTL_API=2 etcdctl backup` makes it, ours or etcd's. */
 bool restore_is_v2_backup(const char *path, struct arena *arena);

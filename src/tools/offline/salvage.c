@@ -111,7 +111,7 @@ static err find_store(struct salvage *self)
     if (self->options->replays_log)
         return OK;
     *self->ret_reason =
-        arena_printf(self->arena, "the store in %s is empty; add --replay-wal", given);
+        arena_printf(self->arena, "the store in %s is empty; only its log has data", given);
     return e;
 }
 
@@ -198,18 +198,16 @@ static err replay_log(struct salvage *self)
     if (!result->log_index || result->log_index < result->index ||
         wal_log_first_index(self->log) > result->index + 1) {
         const char *copy = set_aside_log_copy(self->member_dir, self->arena);
-        *self->ret_reason =
-            *copy && !*self->options->wal_dir
-                ? arena_printf(
-                      self->arena,
-                      "a restore has kept this member's write-ahead log apart; add --wal-dir %s",
-                      copy)
-                : arena_printf(self->arena,
-                               "no intact write-ahead log continues the store %s; check --wal-dir, "
-                               "or use another "
-                               "member's directory. Without --replay-wal, the snapshot may lack "
-                               "the newest writes",
-                               result->store_dir);
+        if (*copy && !*self->options->wal_dir) {
+            *self->ret_reason = arena_printf(
+                self->arena,
+                "a restore has kept this member's write-ahead log apart; add --wal-dir %s", copy);
+            return ERR_USAGE;
+        }
+        *self->ret_reason = arena_printf(self->arena,
+                                         "no intact write-ahead log continues the store %s; check "
+                                         "--wal-dir, or use another member's directory",
+                                         result->store_dir);
         return ERR_MISMATCH;
     }
     while (result->index < result->log_index) {
@@ -235,6 +233,7 @@ static err salvage(struct salvage *self)
     (void)state_publish(self->store.state);
     state_retire(self->store.state);
     self->result.revision = mvcc_store_revision(self->store.mvcc);
+    self->result.has_auth = state_auth(self->store.state).enabled;
     if (!file)
         return OK;
     const struct store_dump dump = {self->store.state, self->result.index, self->result.term,
@@ -264,7 +263,7 @@ err salvage_run(const struct salvage_options *options, struct arena *arena,
     return e;
 }
 
-int64_t salvage_revision(const struct salvage_options *options, struct arena *arena)
+static struct salvage_glance glance_once(const struct salvage_options *options, struct arena *arena)
 {
     struct salvage_result *result =
         mmap(NULL, sizeof(*result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -279,7 +278,17 @@ int64_t salvage_revision(const struct salvage_options *options, struct arena *ar
         (void)TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
     else
         (void)salvage_run(options, arena, result, &unused).code;
-    int64_t revision = result->revision;
+    const struct salvage_glance found = {result->revision, result->has_auth,
+                                         result->newer_db != NULL};
     (void)munmap(result, sizeof(*result));
-    return revision;
+    return found;
+}
+
+struct salvage_glance salvage_glance(const struct salvage_options *options, struct arena *arena)
+{
+    const struct salvage_glance found = glance_once(
+        &(struct salvage_options){options->data_dir, options->wal_dir, NULL, true}, arena);
+    return found.revision
+               ? found
+               : glance_once(&(struct salvage_options){options->data_dir, options->wal_dir}, arena);
 }

@@ -29,13 +29,19 @@ struct salvage_result {
     uint64_t cluster_id, history_id; /* the second is 0 if it is not known */
     const char *newer_db;            /* of etcd, which has run here since; NULL: none */
     bool has_lost_dead_bits;         /* deleted keys may be back */
+    bool has_auth;
 };
 
 /* Fails: ERR_NOT_FOUND if there is no store; ERR_LOCKED if the member runs; ERR_EXISTS if the file
- * does; ERR_MISMATCH if a log to replay does not continue the store; ERR_CORRUPT; errors of files.
- */
+ * does; ERR_MISMATCH if a log to replay does not continue the store; ERR_USAGE if
+ * `wal_dir` should name that log; ERR_CORRUPT; errors of files. */
 MUST err salvage_run(const struct salvage_options *options, struct arena *arena,
                      struct salvage_result *ret_result, const char **ret_reason);
-/* The revision that salvage_run finds, or 0. It looks in a child process, because the data may be
- * what has crashed its member or exhausted its memory. */
-int64_t salvage_revision(const struct salvage_options *options, struct arena *arena);
+
+struct salvage_glance {
+    int64_t revision; /* 0: the data cannot be read */
+    bool has_auth, has_newer_db;
+};
+/* What salvage_run finds with the log, or else without it. It looks in a child process, because the
+ * data may be what has crashed its member or exhausted its memory. */
+struct salvage_glance salvage_glance(const struct salvage_options *options, struct arena *arena);

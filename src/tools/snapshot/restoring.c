@@ -128,7 +128,7 @@ int restoring_run(const struct restore_options *options, bool with_log, struct a
         (void)fprintf(stderr,
                       "The revision is raised by %" PRIu64
                       ", so that clients notice the restore, and the token is %s. --bump-revision "
-                      "0 keeps both as they are.\n",
+                      "0 restores as etcd does.\n",
                       options->bump_revision,
                       text_shell_word(restore_token(options, arena), arena));
     tell_of_learners(options, arena);

@@ -12,12 +12,14 @@ from pathlib import Path
 
 from common import files_in
 from harness import membership
-from harness.client import post, wait_leader, wait_same
+from harness.client import Client, error_of, post, wait_leader, wait_same
+from harness.cluster import http_get
 from harness.kept import DATA
 from harness.origins import Stopped, etcd_tools, shown, wait_one_history, write
 from harness.programs import etcdctl, run
 from harness.snapshots import Restored, Tools
 from harness.verdict import leave, run_cases
+from harness.waiting import wait_for
 
 ETCD = os.path.abspath(sys.argv[1])
 OURS = Tools(ETCD, ETCD + "ctl", ETCD + "utl")
@@ -67,7 +69,7 @@ def every_command_bumps_unless_told():
         cluster.halt()
         snapshot, revision = saved_and_gone_on(cluster)
         for command in COMMANDS.values():
-            assert "--bump-revision 0 keeps" in restore(command, snapshot, member)
+            assert "--bump-revision 0 restores as etcd" in restore(command, snapshot, member)
             assert shown(member.start()) == (revision + BILLION, b"saved") and cluster_id(member) != old_id
             assert "compacted" in etcdctl(OURS.ctl, member, "watch", "key", "--rev", revision + 6, status=5).stderr
             member.stop()
@@ -75,6 +77,78 @@ def every_command_bumps_unless_told():
                 restore(command, snapshot, member, flag)
                 assert shown(member.start()) == (revision + bump, b"saved") and cluster_id(member) == old_id
                 member.stop()
+
+
+def only_the_default_member_keeps_the_ids_of_etcd():
+    """Runbooks name 8e9e05c52164694d. But a kubeadm cluster has the ID that its first host has alone."""
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        member, = cluster.members
+        snapshot, revision = saved_and_gone_on(cluster)
+        old = run(OURS.utl, "identity", "--data-dir", member.dir).stdout.split()[0]
+        restore(COMMANDS["etcdutl"], snapshot, member)
+        assert run(OURS.utl, "identity", "--data-dir", member.dir).stdout.split()[0] != old
+        shutil.rmtree(member.dir)
+        run(*COMMANDS["etcdutl"], snapshot, "--data-dir", member.dir)
+        assert shown(member.start()) == (revision + BILLION, b"saved")
+        etcdctl(OURS.ctl, member, "member", "update", "8e9e05c52164694d", "--peer-urls", member.peer_url)
+
+
+def empty_hosts_do_not_bootstrap_beside_a_restored_one():
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        restored, *empty = cluster.members
+        snapshot, revision = saved_and_gone_on(cluster)
+        restore(COMMANDS["etcdutl"], snapshot, restored)
+        since = restored.log_size()
+        restored.start().wait_for_log("starting local member", since=since)
+        wait_for(lambda: http_get(restored.peer_url + "/members")[0] == 200, "it answers its peers")
+        for member in empty:
+            shutil.rmtree(member.dir)
+            member.start().wait_exit(1)
+            assert member.log_lines('"fatal"', "restore all of them from one snapshot"), member.log_tail()
+        for member in empty:
+            restore(COMMANDS["etcdutl"], snapshot, member)
+            member.start()
+        assert write(wait_leader(cluster.members), 1) == revision + BILLION + 1
+
+
+def a_restored_alarm_ends_once_there_is_space():
+    """The first restore gives other IDs than the alarm names, and the second gives the same."""
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        member, = cluster.members
+        for quota in 1 << 20, 4 << 20:
+            member.flags = ["--quota-backend-bytes=%d" % quota]
+            member.start().wait_for_log("ready to serve")
+            with Client(member) as client:
+                wait_for(lambda: not error_of(client.put, b"key", wait=True), "the alarm ends")
+                wait_for(lambda: "space exceeded" in str(error_of(client.put, b"key", bytes(200000))), "the store is full")
+                wait_for(client.alarms, "the alarm")
+            snapshot = OURS.save(member, cluster.dir + "/full.db")
+            member.stop()
+            restore(COMMANDS["etcdutl"], snapshot, member)
+        member.flags = []
+        with Client(member.start()) as client:
+            wait_for(lambda: not error_of(client.put, b"key", wait=True), "the alarm ends")
+
+
+def a_restore_does_not_turn_authentication_off():
+    for program in ETCD, etcd_tools().etcd:
+        with Stopped(program, flags=["--bcrypt-cost=4"]) as cluster, cluster.logs_on_failure():
+            member, = cluster.start().members
+            write(member, 1)
+            snapshot = OURS.save(member, cluster.dir + "/open.db")
+            etcdctl(OURS.ctl, member, "user", "add", "root:secret")
+            etcdctl(OURS.ctl, member, "auth", "enable")
+            etcdctl(OURS.ctl, member, "--user=root:secret", "snapshot", "save", cluster.dir + "/closed.db")
+            member.stop()
+            before = files_in(member.dir)
+            for flags in (), ("--bump-revision=0",):
+                assert "--disable-auth" in replace(snapshot, member, *flags, status=1)
+            assert files_in(member.dir) == before
+            replace(cluster.dir + "/closed.db", member)
+            assert "--disable-auth" in replace(snapshot, member, status=1)
+            replace(snapshot, member, "--disable-auth")
+            member.binary = ETCD
+            assert shown(member.start())[1] == b"v"
 
 
 def bumps_add_up():
@@ -285,7 +359,9 @@ def names_stay_text():
 
 
 if __name__ == "__main__":
-    run_cases([every_command_bumps_unless_told, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
+    run_cases([a_restored_alarm_ends_once_there_is_space, every_command_bumps_unless_told,
+               only_the_default_member_keeps_the_ids_of_etcd, empty_hosts_do_not_bootstrap_beside_a_restored_one,
+               a_restore_does_not_turn_authentication_off, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
                etcd_gives_the_same_hash, etcds_tool_gives_the_same_hash, a_file_that_ends_with_two_bumps_gives_one_hash,
                etcds_data_counts_too, a_chosen_bump_that_is_too_small_is_named,
                a_bump_that_cannot_be_checked_is_named, one_host_repeats_the_restore, a_standby_is_named, names_stay_text],

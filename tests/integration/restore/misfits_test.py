@@ -73,7 +73,7 @@ def old_data(hosts, snapshot):
         assert "a member's data" in line, line
         follow(hosts, line)
     assert all("--wal-dir WAL_DIR" in line for line in first_lines(hosts, member.dir))
-    assert "add --wal-dir %s/wal.copy" % folder in salvage(hosts, folder, "--replay-wal")
+    assert "add --wal-dir %s/wal.copy" % folder in salvage(hosts, folder)
     assert all("is a write-ahead log" in line for line in first_lines(hosts, folder / "wal.copy"))
     assert "needs no salvage" in salvage(hosts, snapshot)
 
@@ -96,7 +96,7 @@ def another_user(hosts, snapshot, folder):
     run(hosts.etcdutl, "snapshot", "status", drop / "saved.db")
     run("chmod", "-R", "a+rX", hosts.members[0].dir)
     assert "as the user that owns" in salvage(hosts, folder, "--replay-wal", "--wal-dir", folder / "wal.copy", **NOBODY)
-    salvage(hosts, folder, status=0, **NOBODY)
+    salvage(hosts, folder, "--replay-wal=false", status=0, **NOBODY)
 
 
 def main():

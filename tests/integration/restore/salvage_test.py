@@ -43,9 +43,9 @@ def main(etcd):
         assert "the member runs" in salvage(status=1)
         member.stop()
         assert "is a write-ahead log" in salvage(member.wal, status=1)
-        salvaged("It lacks entries", older)
+        salvaged("It lacks entries", older, "--replay-wal=false")
         whole = salvaged("no later entry")
-        assert salvaged("no later entry", older, "--replay-wal") == whole
+        assert salvaged("no later entry", older) == salvaged("no later entry", older, "--replay-wal") == whole
         assert "exists" in salvage(older, status=1) and snapshot.read_bytes() == whole
 
         # As a new member leaves its store if it crashes before its first flush.
@@ -54,13 +54,13 @@ def main(etcd):
             if path.name not in ("origin", "history"):
                 path.unlink()
         snapshot.unlink()
-        assert "add --replay-wal" in salvage(unflushed, status=1)
-        assert salvaged("no later entry", unflushed, "--replay-wal") == whole
+        assert "only its log has data" in salvage(unflushed, "--replay-wal=false", status=1)
+        assert salvaged("no later entry", unflushed) == whole
         unmarked = os.path.join(hosts.dir, "unmarked")  # nothing shows whose log belongs to it
         copy(unflushed, unmarked)
         next(Path(unmarked).glob("store/*/origin")).unlink()
         snapshot.unlink()
-        assert "no intact write-ahead log" in salvage(unmarked, "--replay-wal", status=1)
+        assert "no intact write-ahead log" in salvage(unmarked, status=1)
 
         # The playbooks and the chart read these figures.
         place = "-w", "json", "--data-dir", member.dir, "--wal-dir", member.wal
