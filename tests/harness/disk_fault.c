@@ -34,7 +34,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CALL_WRITE = 1, CALL_SYNC = 2, CALL_ALLOCATE = 4, CALL_FETCH = 8 };
+enum { CALL_WRITE = 1, CALL_SYNC = 2, CALL_ALLOCATE = 4, CALL_FETCH = 8, CALL_EVICT = 16 };
 
 /* What can be struck. Those on sockets come behind accept4. */
 #define CALLS(X)       \
@@ -160,10 +160,24 @@ static void wait_while_stalled(uint32_t call)
     atomic_fetch_sub(&orders->stalled, 1);
 }
 
+/* While CALL_EVICT fails, each look finds an eighth of the pages missing, and others each time. */
+static int look_with_evictions(void *start, size_t len, unsigned char *vec)
+{
+    uint64_t state = atomic_fetch_add(&orders->met, 1);
+    int result = (int)syscall(SYS_mincore, start, len, vec);
+    for (size_t page = 0; result == 0 && page * (size_t)getpagesize() < len; page++) {
+        state = (state + 1) * UINT64_C(0x9e3779b97f4a7c15);
+        vec[page] = state >> 61 ? vec[page] : 0;
+    }
+    return result;
+}
+
 /* While CALL_FETCH stalls or fails, no page of any file seems to be in memory. A request for a page
  * then hangs, or seems to be undone by an eviction at once. */
 int mincore(void *start, size_t len, unsigned char *vec)
 {
+    if (orders && (atomic_load(&orders->fail) & CALL_EVICT))
+        return look_with_evictions(start, len, vec);
     if (!orders || !((atomic_load(&orders->stall) | atomic_load(&orders->fail)) & CALL_FETCH))
         return (int)syscall(SYS_mincore, start, len, vec);
     size_t page_bytes = (size_t)getpagesize();

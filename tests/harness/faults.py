@@ -8,7 +8,7 @@ import struct
 from harness.clock import Clock
 from harness.programs import preloading
 
-WRITE, SYNC, ALLOCATE, FETCH = 1, 2, 4, 8
+WRITE, SYNC, ALLOCATE, FETCH, EVICT = 1, 2, 4, 8, 16
 FAILS, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE = range(1, 7)
 LAYOUT = struct.Struct("=IIIiII64s" + "IIIiiI" + "IIQQQQ" + "8x16384x")
 AT_NEW_STACK = 1000

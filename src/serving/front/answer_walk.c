@@ -457,14 +457,15 @@ err answer_next_item(struct answer *self, struct answer_part *part, const struct
         self->given = 0;
         self->gap = walk->gaps.first;
     }
-    *ret_found = true;
+    bool found = true;
     if (walk->kept)
         *ret_item = walk->kept[self->given];
     else if (walk->seqs.len)
         TRY(next_by_seq(self, walk, view, ret_item));
     else
-        TRY(next_by_range(self, walk, view, budget, ret_item, ret_found));
-    self->given += *ret_found;
+        TRY(next_by_range(self, walk, view, budget, ret_item, &found));
+    self->given += found;
+    *ret_found = found;
     return OK;
 }
 

@@ -278,18 +278,20 @@ static err plan_delete(struct planner *self)
 
 /* The name that the next index gives: greater than all before it, as no change of the API may come
  * between. */
-static struct bytes path_in_order(struct planner *self, uint64_t last_name)
+static err name_in_order(struct planner *self)
 {
     struct bytes log = v2_key(self->arena, BYTES_LIT("/"));
-    struct mvcc_state state = {.main = 0};
+    struct mvcc_state state;
+    uint64_t last_name;
     bool found;
-    if (mvcc_view_find(self->view, log, self->view->seq, &state, &found, NULL).code || !found)
-        state.main = 0;
+    TRY(v2_move_last_name(self->view, &last_name));
+    TRY(mvcc_view_find(self->view, log, self->view->seq, &state, &found, NULL));
     v2_txn_compare_mod(self->txn, log, BYTES_NONE, ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL,
-                       state.main);
+                       found ? state.main : 0);
     struct bytes dir = self->params->path;
-    return bytes_str(arena_printf(self->arena, "%.*s/%020llu", dir.len > 1 ? (int)dir.len : 0,
-                                  (const char *)dir.data, (unsigned long long)last_name + 1));
+    self->path = bytes_str(arena_printf(self->arena, "%.*s/%020llu", dir.len > 1 ? (int)dir.len : 0,
+                                        (const char *)dir.data, (unsigned long long)last_name + 1));
+    return OK;
 }
 
 struct bytes v2_plan_leftovers(struct arena *arena, struct bytes dir, bool full)
@@ -315,11 +317,8 @@ err v2_plan(const struct mvcc_view *view, struct arena *arena, const struct v2_p
                            .path = input->params->path,
                            .txn = v2_txn_new(arena)};
     self.place = ARENA_NEW(arena, struct v2_place);
-    if (input->in_order) {
-        uint64_t last_name;
-        TRY(v2_move_last_name(view, &last_name));
-        self.path = path_in_order(&self, last_name);
-    }
+    if (input->in_order)
+        TRY(name_in_order(&self));
     TRY(v2_find(view, arena, self.path, self.place));
     ret_plan->base = self.place->base;
     if (self.place->count == 0)
