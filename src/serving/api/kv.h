@@ -15,7 +15,8 @@ MUST err kv_check_put(const Etcdserverpb__PutRequest *put);
 MUST err kv_check_delete(const Etcdserverpb__DeleteRangeRequest *del);
 /* Checks the number of operations, their keys, and that no key is changed twice. */
 MUST err kv_check_txn(const Etcdserverpb__TxnRequest *txn, uint64_t ops_max);
-/* All its ranges are serializable (true if there is none): it needs no barrier. */
+/* Whether a transaction of reads needs no barrier: all its ranges are serializable, and it has a
+ * range if it compares anything. */
 bool kv_txn_is_serializable(const Etcdserverpb__TxnRequest *txn);
 
 /* Checks the stored values that applying the write needs, and fails the request if one is damaged.

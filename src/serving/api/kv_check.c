@@ -247,6 +247,9 @@ static bool ops_are_serializable(request_op *const *ops, size_t count)
 
 bool kv_txn_is_serializable(const Etcdserverpb__TxnRequest *txn)
 {
+    /* Only a range can ask for stale data. Clients check a lock with comparisons alone. */
+    if (txn->n_compare && !txn->n_success && !txn->n_failure)
+        return false;
     return ops_are_serializable(txn->success, txn->n_success) &&
            ops_are_serializable(txn->failure, txn->n_failure);
 }

@@ -8,14 +8,11 @@
 #include "wire/encode.h"
 #include "wire/numbers.h"
 
-/* No key is older. The contender's own may be gone too, because its lease has ended meanwhile. The
- * header has a revision at which it holds the lock, so that holders can be ordered by it. */
+/* The header has a revision at which the contender holds the lock, so that holders can be ordered
+ * by it. */
 static void answer_locked(struct request *request)
 {
     struct contender *self = request->data;
-    struct mvcc_state own;
-    if (!lock_queue_has_key(request, &own))
-        return;
     const struct replica_view *view = front_view(request->front);
     struct wire_header header = request_header(request, view, view->mvcc->revision);
     uint8_t *bytes = arena_alloc_bytes(
@@ -28,27 +25,9 @@ static void answer_locked(struct request *request)
     request_answer(request, &part, 1);
 }
 
-static void barrier_ended(struct request *request, const struct replica_reply *reply)
-{
-    if (err_ok(reply->result.error))
-        answer_locked(request);
-    else
-        lock_queue_fail(request, reply->result.error);
-}
-
-/* After a wait in line, a barrier shows whether the lease has ended meanwhile. */
-static void waited(struct request *request)
-{
-    const struct contender *self = request->data;
-    if (self->stood_in_line)
-        front_read_barrier(request->front, request, barrier_ended);
-    else
-        answer_locked(request);
-}
-
 static void key_made(struct request *request)
 {
-    lock_queue_wait(request, waited);
+    lock_queue_wait(request, answer_locked);
 }
 
 static void lease_made(struct request *request)

@@ -228,7 +228,8 @@ void lock_queue_make_lease(struct request *request, void (*then)(struct request 
     propose(request, ENTRY_FIELD_LEASE_GRANT, &grant.base, granted);
 }
 
-bool lock_queue_has_key(struct request *request, struct mvcc_state *ret_state)
+/* Whether the contender's key exists in the guard's view. If not, this has failed the request. */
+static bool has_key(struct request *request, struct mvcc_state *ret_state)
 {
     struct contender *self = request->data;
     const struct mvcc_view *view = front_view(request->front)->mvcc;
@@ -258,7 +259,7 @@ static void key_made(struct request *request, const struct replica_reply *reply)
     self->made_revision = self->create = reply->result.revision;
     self->was_there = !reply->result.op.succeeded;
     if (self->was_there) {
-        if (!lock_queue_has_key(request, &own))
+        if (!has_key(request, &own))
             return;
         self->create = own.create;
         self->own_seq = own.seq;
@@ -435,6 +436,40 @@ static bool older_told(struct request *request, const struct watch_event *event,
     return false;
 }
 
+/* No key is older. But the contender's own may have gone with its lease. Or another call with that
+ * lease has created it again, at the end of the queue. */
+static void check_own_key(struct request *request)
+{
+    struct contender *self = request->data;
+    struct mvcc_state own;
+    if (!has_key(request, &own))
+        return;
+    if (own.create == self->create) {
+        self->waited(request);
+        return;
+    }
+    self->made_revision = self->create = own.create;
+    lock_queue_later(request, look);
+}
+
+static void barrier_ended(struct request *request, const struct replica_reply *reply)
+{
+    if (err_ok(reply->result.error))
+        check_own_key(request);
+    else
+        lock_queue_fail(request, reply->result.error);
+}
+
+/* After a wait in line, this member's view may be too old to show that the lease has ended. */
+static void none_is_older(struct request *request)
+{
+    const struct contender *self = request->data;
+    if (self->stood_in_line)
+        front_read_barrier(request->front, request, barrier_ended);
+    else
+        check_own_key(request);
+}
+
 static void older_found(struct request *request, uint64_t seq)
 {
     struct contender *self = request->data;
@@ -442,7 +477,7 @@ static void older_found(struct request *request, uint64_t seq)
     struct mvcc_record record;
     struct wire_kv kv;
     if (seq == 0) {
-        self->waited(request);
+        none_is_older(request);
         return;
     }
     err e = mvcc_view_read(view, seq, &record, NULL);

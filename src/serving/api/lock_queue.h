@@ -4,8 +4,8 @@
  *     lock_queue_new ─> _make_lease ─> _make_key ─> _wait ─> then
  *                                                     └─ the client leaves: its key is deleted
  *
- * A contender watches only the key just before its own, so a release wakes only one. It needs no
- * linearizable read: its own key was applied here, and so were all older ones.
+ * A contender watches only the key just before its own, so a release wakes only one. It finds the
+ * older keys without a linearizable read: its own key was applied here, and so were they.
  *
  * Errors of the inner steps reach the client with their text but the code Unknown. etcd's do too,
  * because its lock service is itself a client of etcd.
@@ -61,10 +61,8 @@ void lock_queue_make_lease(struct request *request, void (*then)(struct request 
 /* Puts the key, unless it is there. */
 void lock_queue_make_key(struct request *request, struct bytes value,
                          void (*then)(struct request *request));
-/* Until no key of the prefix is older. */
+/* Until the contender's key is the oldest of the prefix. Fails the request if that key is gone. */
 void lock_queue_wait(struct request *request, void (*then)(struct request *request));
-/* Whether the contender's key exists in the guard's view. If not, this has failed the request. */
-bool lock_queue_has_key(struct request *request, struct mvcc_state *ret_state);
 /* From now on the key stays, even if the client leaves. */
 void lock_queue_keep_key(struct request *request);
 

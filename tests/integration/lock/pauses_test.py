@@ -99,6 +99,31 @@ def repeated_lock():
         assert contenders(client, b"lock") == 1
 
 
+def key_created_again():
+    """A waiter's key is deleted, and a second call with its lease creates it again, behind another waiter. The first
+    call must not win by its old place."""
+    with Cluster(ETCD) as cluster:
+        member = cluster.members[0]
+        client, contend = Client(member), Contend(member.client)
+        for method in "Lock", "Campaign":
+            name, leases, calls = method.encode(), [client.grant(600) for _ in range(3)], []
+
+            def join(lease, watchers, method=method, name=name, calls=calls):
+                calls.append(contend.begin(method, name=name, lease=lease))
+                wait_for(lambda: member.metric(WATCHERS) == watchers and (watchers or calls[0].done()), "its place")
+
+            for watchers, lease in enumerate(leases):
+                join(lease, watchers)
+            client.delete(b"%s/%x" % (name, leases[1]))
+            join(leases[1], 3)
+            client.delete(b"%s/%x" % (name, leases[0]))
+            calls[2].result()
+            wait_for(lambda calls=calls: calls[1].done() or member.metric(WATCHERS) == 2, "the first call has looked")
+            assert not calls[1].done()
+            client.delete(b"%s/%x" % (name, leases[2]))
+            calls[1].result(), calls[3].result()
+
+
 def turn_at_a_slow_member():
     """The member applies the release, but its log is too slow for it ever to catch up. The waiter is answered."""
     cluster = Cluster(ETCD, 3)
@@ -243,9 +268,9 @@ def lease_beside_frozen_member():
 
 
 def main():
-    run_cases([put_after_pause, cancelled_lock, repeated_lock, turn_at_a_slow_member, stall_during_the_turn,
-               waiters_outlast_a_hung_disk, lock_at_a_member_that_pauses, observer_that_does_not_read,
-               lease_beside_frozen_member], only=sys.argv[4:])
+    run_cases([put_after_pause, cancelled_lock, repeated_lock, key_created_again, turn_at_a_slow_member,
+               stall_during_the_turn, waiters_outlast_a_hung_disk, lock_at_a_member_that_pauses,
+               observer_that_does_not_read, lease_beside_frozen_member], only=sys.argv[4:])
 
 
 if __name__ == "__main__":
