@@ -137,8 +137,8 @@ static void repeat(struct client_call *self)
 }
 
 /* Whether a server's error says that it has judged the request. The others say only that the server
- * has stopped waiting, or could not deliver its answer. A write that crosses the quota only when it
- * is applied takes effect, and gets the same error as one that is refused. */
+ * has stopped waiting, or could not deliver its answer. In etcd and Coracle 0.9.0, a write
+ * that crosses the quota when it is applied takes effect, and gets the error of a refused one. */
 static bool is_verdict(enum grpc_status status, struct bytes text)
 {
     if (status == GRPC_UNKNOWN)

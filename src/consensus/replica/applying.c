@@ -204,8 +204,8 @@ static void note_took(struct replica *self, const struct state_result *result)
 static void normal_entry_finish(struct replica *self, const struct raft_entry *entry)
 {
     const struct state_result *result = state_result_of(self->state);
-    /* Rule 2 of state.h. As in etcd, the write that crosses the quota fails but takes effect. */
-    DCHECK(err_ok(result->error) || err_is(result->error, ERR_NO_SPACE) ||
+    /* Rule 2 of state.h. */
+    DCHECK(err_ok(result->error) ||
            mvcc_store_revision(state_store(self->state)) == self->flush.next.revision);
     note_took(self, result);
     if (result->op.kind == STATE_COMPACTION && err_ok(result->error)) {

@@ -351,7 +351,7 @@ static void run_expiry(struct replica *self)
 
 void leases_applied(struct replica *self, const struct state_result *result)
 {
-    if (!err_ok(result->error) && !err_is(result->error, ERR_NO_SPACE))
+    if (!err_ok(result->error))
         return;
     if (result->op.kind == STATE_LEASE_REVOKE)
         self->leases.revoked++;

@@ -386,7 +386,6 @@ void replica_store_resized(struct replica *self, const struct mvcc_space *space)
 {
     self->flush.space = *space;
     self->flush.sized_at_bytes = tail_appended_bytes(self->tail);
-    state_set_size(self->state, mvcc_space_in_use(space));
 }
 
 int64_t publish_in_use_bytes(const struct replica *self)

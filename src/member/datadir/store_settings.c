@@ -44,13 +44,10 @@ bool store_settings_load_for_tool(struct config *config, int argc, char *const *
 
 struct store_settings store_settings_of(const struct config *config)
 {
-    /* With relief for the quota, the replica enforces it (replica/relief.h). */
-    int64_t quota_bytes = config->auto_compaction_at_quota ? 0 : config_quota_bytes(config);
     return (struct store_settings){
         .data_dir = config->data_dir,
         .wal_dir = config->wal_dir,
         .state = {.learners_max = (unsigned)config->max_learners,
-                  .quota_bytes = quota_bytes,
                   .auth = auth_config_of(config),
                   .lease_ttl_min_s = config_lease_ttl_min_s(config),
                   .store_checkpoints = config->feature_gates.on[GATE_LeaseCheckpointPersist]}};

@@ -196,7 +196,7 @@ static err decide_txn(struct decision *self, const Etcdserverpb__TxnRequest *txn
 static err decide_outer_txn(struct decision self, const Etcdserverpb__TxnRequest *txn)
 {
     struct permission_tree trees[AUTH_ACCESS_COUNT] = {0};
-    if (self.caller->is_beside_etcd && wire_txn_first_change(txn, true))
+    if (!self.caller->is_at_apply && wire_txn_first_change(txn, true))
         self.trees = trees;
     err e = decide_txn(&self, txn);
     for (enum auth_access access = 0; access < AUTH_ACCESS_COUNT; access++)

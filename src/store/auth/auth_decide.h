@@ -15,10 +15,12 @@ struct auth_caller {
     /* The revision of users and roles at which the caller was identified; 0 if nobody was. A
      * request for keys fails if it is old, because the identity may have been withdrawn since. */
     uint64_t revision;
-    bool is_fenced; /* off the keys of the v2 API (front/v2_fence.h); never at apply */
-    /* etcd may judge the request too (permission_tree.h). Never at apply, which must not depend on
-     * the peers that a member has heard. */
-    bool is_beside_etcd;
+    bool is_fenced;      /* off the keys of the v2 API (front/v2_fence.h); never at apply */
+    bool is_beside_etcd; /* a member may run etcd; never at apply, and no part of the decision */
+    /* A front denies the inverted ranges that etcd denies (permission_tree.h). Apply still permits
+     * them, because members of 0.9.0 propose and apply them. It can deny them too once no such
+     * member can be a peer, but only in entries that are newer than the last such member. */
+    bool is_at_apply;
 };
 
 /* A revision that is never old. */

@@ -23,7 +23,6 @@ uint64_t state_begin(struct state *self, struct bytes data)
     self->v2 = NULL;
     self->auth.authorship = (struct state_authorship){.own_revision = self->auth.revision};
     self->started = false;
-    self->over_quota = false;
     self->in_progress = true;
     self->entry_index++;
     if (data.len == 0)
@@ -132,7 +131,6 @@ static err apply_put(struct state *self, const Etcdserverpb__PutRequest *request
         result->error = ERR_EMPTY_KEY;
     if (!err_ok(result->error))
         return OK;
-    self->over_quota = state_is_over_quota(self, put_cost(request));
     if (request->prev_kv)
         result->op.seq = result->seq_min = mvcc_store_seq(self->store) + BUG(prev_kv_after_put);
     int64_t before = mvcc_store_revision(self->store);
@@ -200,7 +198,6 @@ static err apply_txn(struct state *self, const Etcdserverpb__TxnRequest *request
             *ret_done = true;
             return OK;
         }
-        self->over_quota = cost > 0 && state_is_over_quota(self, cost);
         txn_init(&self->txn, self->store, &self->arena, request, &result->op);
         self->txn.leases = self->leases;
         self->started = true;

@@ -19,18 +19,13 @@ struct auth_view state_auth_now(const struct state *self)
                               .token_ttl_ms = auth->tokens.ttl_ms};
 }
 
-bool state_is_over_quota(const struct state *self, int64_t cost)
-{
-    return self->quota_bytes > 0 && self->in_use_bytes + cost >= self->quota_bytes;
-}
-
 err state_check_alarms(const struct state *self, int64_t cost)
 {
     if (state_alarm_is_raised(self, ALARM_CORRUPT))
         return ERR_CORRUPT_CLUSTER;
     if (cost > 0 && state_alarm_is_raised(self, ALARM_NOSPACE))
         return ERR_NO_SPACE;
-    if (BUG(alarm_not_replicated) && cost > 0 && self->in_use_bytes > 30000)
+    if (BUG(alarm_not_replicated) && cost > 0 && mvcc_store_seq(self->store) > 100)
         return ERR_NO_SPACE;
     return OK;
 }
@@ -40,7 +35,7 @@ err state_check_caller(struct state *self, enum auth_rule rule, const ProtobufCM
     if (!self->auth.enabled || (BUG(auth_check_left_out) && rule == AUTH_RULE_DELETE))
         return OK;
     const Etcdserverpb__RequestHeader *header = self->request->header;
-    struct auth_caller caller = {0};
+    struct auth_caller caller = {.is_at_apply = true};
     if (header) {
         caller.name = wire_string_bytes(&self->arena, header->username);
         caller.revision = header->auth_revision;
@@ -60,8 +55,6 @@ void state_finish(struct state *self, int64_t revision)
 {
     self->result.revision = revision;
     self->result.op.revision = revision;
-    if (self->over_quota)
-        self->result.error = ERR_NO_SPACE;
 }
 
 bool state_is_busy(const struct state *self)

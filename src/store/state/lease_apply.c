@@ -47,7 +47,6 @@ void state_apply_lease_grant(struct state *self, const Etcdserverpb__LeaseGrantR
     result->error = check_grant(self, request);
     if (!err_ok(result->error))
         return;
-    self->over_quota = state_is_over_quota(self, GRANT_COST_BYTES);
     int64_t ttl_s = request->ttl < self->lease_ttl_min_s ? self->lease_ttl_min_s : request->ttl;
     struct lease *lease = lease_table_add(self->leases, request->id, ttl_s);
     store_lease(self, lease);

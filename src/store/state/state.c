@@ -38,7 +38,6 @@ err state_new(const struct state_config *config, struct state **ret_state)
     self->epoch = config->epoch;
     self->member_id = config->member_id;
     self->learners_max = config->learners_max;
-    self->quota_bytes = config->quota_bytes;
     self->lease_ttl_min_s = config->lease_ttl_min_s;
     self->store_checkpoints = config->store_checkpoints;
     self->leases = lease_table_new(config->epoch);
@@ -159,9 +158,4 @@ bool state_has_missed_users(const struct state *self)
 bool state_sweep_tokens(struct state *self, uint64_t now_ms)
 {
     return !self->in_progress && auth_tokens_sweep(&self->auth.tokens, now_ms);
-}
-
-void state_set_size(struct state *self, int64_t in_use_bytes)
-{
-    self->in_use_bytes = in_use_bytes;
 }

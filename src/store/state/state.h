@@ -109,8 +109,6 @@ struct state_config {
     struct epoch *epoch;      /* borrowed: retired memberships and alarms go here */
     uint64_t member_id;
     unsigned learners_max;   /* --max-learners */
-    int64_t quota_bytes;     /* 0: none. At apply an entry over it is executed and answered with
-                              * ERR_NO_SPACE */
     int64_t lease_ttl_min_s; /* shorter leases are granted this much; equal on all members */
     bool store_checkpoints;  /* what remains of a lease is stored whatever the cluster version */
     struct state_auth_config auth;
@@ -197,6 +195,3 @@ void state_watch_leases(struct state *self, void (*on_removed)(void *ctx, struct
                         void *ctx);
 /* Which keys each lease holds, as of the last publish: a root for lease.h. Lives like the view. */
 const struct tree_node *state_lease_keys(const struct state *self);
-/* Tells the state how many bytes the store uses, for the quota. The number differs between
- * members. */
-void state_set_size(struct state *self, int64_t in_use_bytes);

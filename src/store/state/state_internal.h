@@ -41,8 +41,6 @@ struct state {
     struct epoch *epoch;
     uint64_t member_id;
     unsigned learners_max;
-    int64_t quota_bytes;
-    int64_t in_use_bytes;
     int64_t lease_ttl_min_s;
     bool store_checkpoints;
     struct membership *members;
@@ -63,7 +61,6 @@ struct state {
     const Etcdserverpb__Request *v2;
     struct state_result result;
     bool in_progress;
-    bool over_quota; /* judged before the effects */
     bool started;
     struct deletion deletion; /* of a delete range */
     struct txn_run txn;
@@ -90,7 +87,6 @@ MUST err state_check_caller(struct state *self, enum auth_rule rule,
 /* Both checks, in the order in which etcd makes them. */
 MUST err state_check_write(struct state *self, int64_t cost, enum auth_rule rule,
                            const ProtobufCMessage *message);
-bool state_is_over_quota(const struct state *self, int64_t cost);
 /* The entry in progress has done what it was to do. */
 void state_finish(struct state *self, int64_t revision);
 /* A put or a deletion changed the key: detaches it from its old lease and attaches it to

@@ -169,14 +169,17 @@ def ranges_of_any_shape(ours, theirs, version):
 
 
 def inverted_range_without_etcd(ours):
-    """It stays allowed, so that a rolling upgrade splits nothing."""
+    """We propose none that etcd would deny. But we apply those that the previous release proposes, so that a rolling
+    upgrade splits nothing."""
     with Cluster([ours, foreign.previous()], flags=FLAGS) as cluster:
         root = lock_up(cluster.members[0])
         root.add_user("team", (READWRITE, "m"), (READWRITE, "z"))
         teams = [root.at(member).log_in("team") for member in cluster.members]
         for team, value in zip(teams, (b"first", b"second"), strict=True):
-            expect(team.error("KV/Txn", None, message(None, message("z", value)), message(message("z", "a"))), None)
-            assert all(value in reader.names("KV/Range", "z")[0] for reader in teams)
+            refusal = team.error("KV/Txn", None, message(None, message("z", value)), message(message("z", "a")))
+            if team is teams[0]:
+                expect(refusal, DENIED)
+            assert all((value in b"".join(reader.names("KV/Range", "z"))) == (not refusal) for reader in teams)
 
 
 def plain_password(ours, theirs):

@@ -1,6 +1,7 @@
 # Quotas, compaction, corruption checks and metrics.
 process_tests += [
   ['upkeep-quota', 'ordinary', [files('quota_test.py'), etcd_exe], {'fronts': 0}],
+  ['upkeep-quota-race', 'ordinary', [files('quota_race_test.py'), etcd_exe, disk_fault]],
   ['upkeep-quota-three', 'ordinary', [files('quota_test.py'), etcd_exe, '--members', '3']],
   ['upkeep-relief', 'essential', [files('relief_test.py'), etcd_exe, disk_fault, 'one_key_under_a_watcher',
     'a_full_quota_lets_deletions_and_compactions_pass', 'each_byte_counts_once']],

@@ -200,21 +200,6 @@ static void alarms_are_raised_once_and_listed_by_type(void **ctx)
     fixture_end(&f);
 }
 
-static void over_the_quota_at_apply_is_done_and_answered_with_no_space(void **ctx)
-{
-    (void)ctx;
-    struct fixture f;
-    struct state_config config = {.quota_bytes = 1000};
-    fixture_begin(&f, &config);
-    state_set_size(f.state, 700);
-    assert_int_equal(do_put(&f, put_of(&f, "a", "1"))->error.code, 0);
-    state_set_size(f.state, 743);
-    const struct state_result *r = do_put(&f, put_of(&f, "a", "2")); /* 256 + 1 + 1 */
-    assert_int_equal(r->error.code, ERR_NO_SPACE_);
-    assert_string_equal(value_now(&f, "a"), "2");
-    fixture_end(&f);
-}
-
 static void refused_and_unknown_entries_change_nothing(void **ctx)
 {
     (void)ctx;
@@ -509,7 +494,6 @@ int main(void)
         cmocka_unit_test(compaction_answers_as_etcd),
         cmocka_unit_test(alarms_refuse_what_they_must),
         cmocka_unit_test(alarms_are_raised_once_and_listed_by_type),
-        cmocka_unit_test(over_the_quota_at_apply_is_done_and_answered_with_no_space),
         cmocka_unit_test(refused_and_unknown_entries_change_nothing),
         cmocka_unit_test(conf_changes_change_the_membership_or_nothing),
         cmocka_unit_test(attributes_and_version_come_in_both_forms),

@@ -223,20 +223,6 @@ static void alarms_refuse_what_they_should(void **ctx)
     fixture_end(&f);
 }
 
-static void a_grant_over_quota_is_done_and_refused(void **ctx)
-{
-    (void)ctx;
-    struct fixture f;
-    const struct state_config small = {.lease_ttl_min_s = TTL_MIN_S, .quota_bytes = 100};
-    fixture_begin(&f, &small);
-    state_set_size(f.state, 35);
-    assert_int_equal(do_grant(&f, 5, 10)->error.code, 0);
-    state_set_size(f.state, 36);
-    assert_int_equal(do_grant(&f, 6, 10)->error.code, ERR_NO_SPACE.code);
-    assert_non_null(lease_table_find(state_leases(f.state), 6));
-    fixture_end(&f);
-}
-
 static void a_checkpoint_is_kept(void **ctx)
 {
     (void)ctx;
@@ -358,7 +344,6 @@ int main(void)
         cmocka_unit_test(a_txn_moves_keys_too),
         cmocka_unit_test(a_revoke_deletes_in_one_revision),
         cmocka_unit_test(alarms_refuse_what_they_should),
-        cmocka_unit_test(a_grant_over_quota_is_done_and_refused),
         cmocka_unit_test(a_checkpoint_is_kept),
         cmocka_unit_test(slices_do_not_show),
         cmocka_unit_test(a_large_lease_goes_in_slices),
