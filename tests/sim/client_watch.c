@@ -45,8 +45,10 @@ static void check_before(struct watcher_run *run, const struct watch_event *even
 {
     struct sim *sim = run->clients->sim;
     struct model_state before = model_get(sim->model, key, event->revision - 1);
-    bool wanted = (run->flags & WATCH_PREV_KV) && before.exists && event->revision - 1 >= floor;
+    bool wanted = (run->flags & WATCH_PREV_KV) && before.exists;
     struct wire_kv kv;
+    if (wanted && event->revision <= floor)
+        watch_fail(run, "an event whose previous value is compacted", event->revision);
     if (wanted != (event->before.len > 0))
         watch_fail(run, wanted ? "no prev_kv" : "a prev_kv that must not be there",
                    event->revision);

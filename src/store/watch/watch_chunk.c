@@ -266,6 +266,8 @@ static err match_range(struct watch_hub *hub, struct watch_chunk *self,
     pending->bytes[kind][0] += change_bytes(change, false);
     pending->bytes[kind][1] += change_bytes(change, true);
     pending->is_cold |= change->is_cold;
+    if (watch_before_is_compacted(&change->row, self->floor))
+        pending->lacks_before[kind] = change->row.main;
     add_ref(self, pending);
     return OK;
 }
@@ -477,6 +479,29 @@ static err make_payload(struct watch_chunk *self, const struct mvcc_view *view,
     return OK;
 }
 
+static bool lacks_before(const struct chunk_pending *pending, const struct watcher *watcher)
+{
+    for (unsigned kind = 0; kind < 2; kind++)
+        if (pending->lacks_before[kind] >= watcher->least && !filtered(watcher->flags, kind))
+            return watcher->flags & WATCH_PREV_KV;
+    return false;
+}
+
+/* An update without its previous value would look like a creation. Clients resume at the revision
+ * that a cancellation names, so it names the first one that has its previous values. */
+static void cancel_for_before(struct watch_hub *hub, const struct watch_chunk *self,
+                              uint32_t number)
+{
+    const struct watcher *watcher = watcher_at(hub, number);
+    struct watch_stream *stream = hub->streams[watcher->stream];
+    if (!stream->blocked && hub->ops->compacted(stream->owner, watcher->id, self->floor + 1)) {
+        watcher_set(hub, number, WATCHER_FREE);
+    } else if (!stream->dead) {
+        stream->blocked = true;
+        watcher_wait(hub, number, watcher->least);
+    }
+}
+
 /* Fails: ERR_AGAIN if the events are not in memory; nothing has changed then. */
 static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct mvcc_view *view,
                    uint32_t number, unsigned *budget)
@@ -492,6 +517,10 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
     (*budget)--;
     if (stream->dead || watcher->place != self->place)
         return OK;
+    if (lacks_before(pending, watcher)) {
+        cancel_for_before(hub, self, number);
+        return OK;
+    }
     TRY(measure(hub, self, pending, view, &share));
     if (share.count == 0)
         return OK;

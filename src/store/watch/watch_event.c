@@ -60,14 +60,23 @@ uint8_t *watch_event_put(const struct watch_event *self, uint8_t *out)
     return put_bytes(put_mid(self, out), self->before);
 }
 
+static bool is_creation(const struct revlog_row *change)
+{
+    return change->kind == MVCC_PUT && change->birth;
+}
+
+bool watch_before_is_compacted(const struct revlog_row *change, int64_t floor)
+{
+    return change->main <= floor && !is_creation(change) && !BUG(watch_prev_kv_below_floor);
+}
+
 err watch_before(const struct mvcc_view *view, const struct revlog_row *change, int64_t floor,
                  uint64_t *ret_seq, uint32_t *ret_bytes)
 {
     struct revlog_row row = *change;
-    bool is_create = change->kind == MVCC_PUT && change->birth;
     *ret_seq = 0;
     *ret_bytes = 0;
-    if (is_create || (change->main - 1 < floor && !BUG(watch_prev_kv_below_floor)))
+    if (is_creation(change) || watch_before_is_compacted(change, floor))
         return OK;
     /* Skip earlier changes of the key within the same revision. */
     while (row.main == change->main) {
@@ -113,7 +122,7 @@ static err reader_read(const struct watch_reader *self, const struct mvcc_view *
     struct watch_event event = {.seq = row->seq,
                                 .revision = row->main,
                                 .is_delete = row->kind == MVCC_TOMBSTONE,
-                                .is_create = row->kind == MVCC_PUT && row->birth,
+                                .is_create = is_creation(row),
                                 .kv = record.blob};
     if (self->flags & WATCH_PREV_KV) {
         uint32_t bytes;

@@ -50,6 +50,8 @@ void watch_event_split(const struct watch_event *self, struct watch_event_parts 
 /* Writes watch_event_size(self, kv.len, before.len) bytes, returns the place behind. */
 uint8_t *watch_event_put(const struct watch_event *self, uint8_t *out);
 
+/* Whether the key existed before the change, and the compaction at floor has taken that value. */
+bool watch_before_is_compacted(const struct revlog_row *change, int64_t floor);
 /* Finds the changed key's state one revision earlier. *ret_seq is 0 if the key did not exist then,
  * or if that revision is below floor (the compacted revision that applies).
  * Fails: ERR_CORRUPT; ERR_NOT_FOUND where cleaning took what should be there. */

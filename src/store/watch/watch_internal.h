@@ -126,8 +126,9 @@ struct chunk_pending {
     uint32_t first_ref, last_ref;
     uint64_t first_seq, last_seq;
     int64_t first_revision, last_revision;
-    bool is_cold; /* one of its changes is */
-    bool whole;   /* refs name all changes */
+    int64_t lacks_before[2]; /* by kind: the last revision whose previous value is compacted */
+    bool is_cold;            /* one of its changes is */
+    bool whole;              /* refs name all changes */
     /* Framed lengths by kind: of puts and of deletions, without and with what was before. */
     uint64_t counts[2];
     uint64_t bytes[2][2];

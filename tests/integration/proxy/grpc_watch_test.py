@@ -145,7 +145,10 @@ def previous_values_behind_a_snapshot(etcd):
                 end = wait_for(lambda: stream.of(1)[1:], "a response")[0]
                 assert end.canceled and end.compact_revision == revisions[0], end
                 resumed = stream.create(b"k", prev_kv=True, start=revisions[0]).watch_id
-                assert [bool(e.prev_kv) for e in stream.wait_events(resumed, 2)] == [False, True]
+                end = wait_for(lambda: stream.of(resumed)[1:], "a response")[0]
+                assert end.canceled and end.compact_revision == revisions[1] and not end.events, end
+                resumed = stream.create(b"k", prev_kv=True, start=end.compact_revision).watch_id
+                assert stream.wait_events(resumed, 1)[0].prev_kv
 
 
 def previous_values_of_closed_watches(etcd):

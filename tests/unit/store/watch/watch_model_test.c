@@ -236,9 +236,8 @@ static void check_event(const struct world *self, const struct seen *seen,
     check_kv(event->kv, change);
     const struct change *before = before_of(self, change);
     bool wanted = (seen->flags & WATCH_PREV_KV) && before && !change->is_create;
-    if (change->main > seen->floor || !wanted)
-        assert_int_equal(event->before.len > 0, wanted);
-    if (wanted && event->before.len)
+    assert_int_equal(event->before.len > 0, wanted);
+    if (wanted)
         check_kv(event->before, before);
 }
 
