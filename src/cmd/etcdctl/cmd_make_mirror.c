@@ -5,12 +5,16 @@
  * repeated over the destination's members as reads are. But a write does not leave a sick member
  * before it has ended there, or that member could apply it after later ones.
  *
+ * A key with a lease is left out by default. Its copy would have none, and would stay for ever if
+ * the mirror stopped before the key's deletion: a lock that nobody can take.
+ *
  * The watch is paused while an answer's events are being written: there is never more than one
  * answer in memory. */
 #include "client/watch.h"
 
 #include "base/check.h"
 #include "base/secret.h"
+#include "cli/text.h"
 #include "etcdctl/concurrency.h"
 #include "etcdctl/kv.h"
 #include "etcdctl/print.h"
@@ -28,6 +32,9 @@ const struct flag mirror_flags[] = {
                 "prefix that replaces --prefix at the destination"),
     BOOL_FLAG(O, no_dest_prefix, "no-dest-prefix",
               "remove --prefix from the keys at the destination"),
+    BOOL_FLAG(
+        O, copies_leased_keys, "copy-leased-keys",
+        "also copy keys that have a lease; the copies have none, and stay if the mirror stops"),
     STRING_FLAG(O, cert, "dest-cert", "", "client certificate file for the destination"),
     STRING_FLAG(O, key, "dest-key", "", "private key file of --dest-cert"),
     STRING_FLAG(O, cacert, "dest-cacert", "", "CA file to verify the destination's certificate"),
@@ -54,7 +61,8 @@ struct mirror {
     struct io_timer timer;
     int64_t total;
     bool ended;
-    const char *why; /* the watch ended */
+    bool has_skipped; /* a key with a lease */
+    const char *why;  /* the watch ended */
 };
 
 static void on_period(void *ctx)
@@ -102,6 +110,22 @@ static ProtobufCBinaryData dest_key(struct mirror *self, ProtobufCBinaryData key
     return field_of_bytes(bytes_of(whole, to.len + key.len - cut));
 }
 
+static bool skips(struct mirror *self, const Mvccpb__KeyValue *kv)
+{
+    if (!kv->lease || self->options->copies_leased_keys)
+        return false;
+    if (!self->has_skipped) {
+        (void)fputs("Warning: keys with a lease, such as ", stderr);
+        text_quote(stderr, bytes_of_field(kv->key));
+        (void)fputs(
+            ", are not copied, because their copies would never expire. To copy them all the "
+            "same, add --copy-leased-keys.\n",
+            stderr);
+    }
+    self->has_skipped = true;
+    return true;
+}
+
 static int txn(struct mirror *self, Etcdserverpb__RequestOp **ops, size_t count)
 {
     Etcdserverpb__TxnRequest request = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -120,6 +144,8 @@ static int copy_page(struct mirror *self, const Etcdserverpb__RangeResponse *pag
     for (size_t i = 0; i < page->n_kvs; i++) {
         Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
         const ProtobufCMessage *response = NULL;
+        if (skips(self, page->kvs[i]))
+            continue;
         put.key = dest_key(self, page->kvs[i]->key);
         put.value = page->kvs[i]->value;
         int code = call(self, &self->dest, &client_kv_put, &put.base, &response);
@@ -172,6 +198,10 @@ static int write_changes(struct mirror *self, const Etcdserverpb__WatchResponse 
     int64_t revision = 0;
     for (size_t i = 0; i < response->n_events; i++) {
         const Mvccpb__Event *event = response->events[i];
+        /* A key that gains a lease may have a copy, which must not keep its old value. */
+        bool is_skipped = skips(self, event->kv);
+        if (is_skipped && event->kv->version == 1)
+            continue;
         if (count == most || (count > 0 && event->kv->mod_revision > revision)) {
             int code = txn(self, ops, count);
             if (code)
@@ -183,7 +213,7 @@ static int write_changes(struct mirror *self, const Etcdserverpb__WatchResponse 
         etcdserverpb__request_op__init(op);
         revision = event->kv->mod_revision;
         self->total++;
-        if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
+        if (is_skipped || event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE) {
             op->request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
             op->request_delete_range = ARENA_NEW(&self->arena, Etcdserverpb__DeleteRangeRequest);
             etcdserverpb__delete_range_request__init(op->request_delete_range);
@@ -211,6 +241,8 @@ static Mvccpb__Event *event_copy(struct arena *arena, const Mvccpb__Event *event
     copy->kv->key = field_of_bytes(arena_copy(arena, bytes_of_field(kv->key)));
     copy->kv->value = field_of_bytes(arena_copy(arena, bytes_of_field(kv->value)));
     copy->kv->mod_revision = kv->mod_revision;
+    copy->kv->version = kv->version;
+    copy->kv->lease = kv->lease;
     return copy;
 }
 

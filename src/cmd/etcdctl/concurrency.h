@@ -17,7 +17,7 @@ struct elect_options {
 struct mirror_options {
     const char *prefix, *dest_prefix;
     int64_t revision, txn_ops_max;
-    bool no_dest_prefix, insecure_transport;
+    bool no_dest_prefix, insecure_transport, copies_leased_keys;
     const char *cert, *key, *cacert, *user, *password; /* of the destination */
 };
 

@@ -83,12 +83,34 @@ def mirror(ctl, etcd):
             "Error: etcdserver: mvcc: required revision has been compacted"), (code, out, err)
 
 
+def leased_keys(ctl, etcd):
+    with Cluster(etcd) as source, Cluster(etcd, token="other") as dest:
+        a, b = source.endpoints(), dest.endpoints()
+        lease = "--lease=" + run(ctl, a, "lease", "grant", "3600").split()[1]
+        run(ctl, a, "put", "m/lock", "held", lease)
+        run(ctl, a, "put", "m/plain", "old")
+        safe = Live(ctl, a, ["make-mirror", b, "--prefix", "m/"])
+        whole = Live(ctl, a, ["make-mirror", b, "--prefix", "m/", "--dest-prefix", "all/", "--copy-leased-keys"])
+        wait_for(lambda: "plain" in pairs(ctl, b, "m/"), "the first copy")
+        run(ctl, b, "put", "m/own", "the destination's")
+        for key in "own", "plain":
+            run(ctl, a, "put", "m/" + key, "leased", lease)
+        run(ctl, a, "put", "m/last", "v")
+        wait_for(lambda: "last" in pairs(ctl, b, "m/"), "the changes")
+        assert pairs(ctl, b, "m/") == {"own": "the destination's", "last": "v"}
+        wait_for(lambda: pairs(ctl, b, "all/") == pairs(ctl, a, "m/"), "all keys, if asked for")
+        said = safe.end(signal.SIGTERM)[2]
+        assert said.count("--copy-leased-keys") == 1 and '"m/lock"' in said, said
+        assert "lease" not in whole.end(signal.SIGTERM)[2]
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("etcdctl")
     parser.add_argument("--etcd")
     args = parser.parse_args()
     mirror(args.etcdctl, args.etcd or debian_etcd())
+    leased_keys(args.etcdctl, args.etcd or debian_etcd())
     print("mirrored")
     return 0
 
