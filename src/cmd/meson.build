@@ -58,6 +58,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/commands.c',
   'etcdctl/complete_values.c',
   'etcdctl/dashboard_relay.c',
+  'etcdctl/descendants.c',
   'etcdctl/endpoint.c',
   'etcdctl/key_action.c',
   'etcdctl/key_pager.c',

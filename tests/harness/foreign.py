@@ -272,6 +272,7 @@ RECIPES = {
     "node": Recipe(build_node, ".", contents("node/*"), True),
     "java": Recipe(build_java, ".", contents("java/*"), True),
     "go-actors": go_program("client37", "actors", ordinary=True),
+    "go-holder": go_program("client37", "holder", ordinary=True),
     "go-loads": go_program("client37", "loads", ordinary=True),
     "go-crowd": go_program("client37", "crowd"),
     "scale": go_program("../../../bench/scale", ""),

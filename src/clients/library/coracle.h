@@ -156,7 +156,7 @@ enum coracle_status coracle_lock_acquire(struct coracle *client, const char *nam
                                          int64_t timeout_ms, struct coracle_lock **ret_lock);
 /* A fencing token: larger for each later holder of the same name. */
 int64_t coracle_lock_token(const struct coracle_lock *lock);
-/* coracle_lease_hold for the lock's lease. */
+/* coracle_lease_hold for the lock's lease. It also fails once the lock's key is deleted. */
 enum coracle_status coracle_lock_hold(struct coracle_lock *lock, int64_t timeout_ms);
 void coracle_lock_release(struct coracle_lock *lock);
 /* One entry with the holder's value, or no entry if the lock is free. */

@@ -17,12 +17,16 @@ struct coracle_lease {
     bool lost;
 };
 
-static void on_lost(void *ctx)
+void library_lease_mark_lost(struct coracle_lease *self)
 {
-    struct coracle_lease *self = ctx;
     monitor_enter(&self->monitor);
     self->lost = true;
     monitor_leave(&self->monitor);
+}
+
+static void on_lost(void *ctx)
+{
+    library_lease_mark_lost(ctx);
 }
 
 static void on_renewed(void *ctx, const Etcdserverpb__LeaseKeepAliveResponse *response)

@@ -35,8 +35,9 @@ struct coracle_lock {
     struct coracle *client;
     struct coracle_lease *lease;
     struct arena arena;
-    struct coracle_bytes key; /* NAME/LEASE */
-    int64_t create_revision;  /* of the key; 0 until it is known to exist */
+    struct coracle_bytes key;               /* NAME/LEASE */
+    int64_t create_revision;                /* of the key; 0 until it is known to exist */
+    struct client_key_monitor *key_monitor; /* the background thread's, while the lock is held */
 };
 
 struct coracle_result {
@@ -80,6 +81,11 @@ void library_run(struct coracle *self, void (*fn)(void *ctx), void *ctx);
 enum coracle_status library_call(struct coracle *self, const struct client_method *method,
                                  const ProtobufCMessage *message, struct arena *arena,
                                  const void **ret_response);
+
+/* ── lease.c ── */
+
+/* From now on coracle_lease_hold fails. On any thread. */
+void library_lease_mark_lost(struct coracle_lease *self);
 
 /* ── result.c ── */
 

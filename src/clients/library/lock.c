@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "client/key_monitor.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -96,6 +97,26 @@ static enum coracle_status contend(struct coracle_lock *self, const struct conte
     }
 }
 
+static void on_key_gone(void *ctx)
+{
+    const struct coracle_lock *self = ctx;
+    library_lease_mark_lost(self->lease);
+}
+
+static void start_monitoring(void *ctx)
+{
+    struct coracle_lock *self = ctx;
+    const struct client_key_monitor_request request = {bytes_of(self->key.data, self->key.size),
+                                                       self->create_revision, on_key_gone, self};
+    self->key_monitor = client_key_monitor_new(self->client->client, &request);
+}
+
+static void stop_monitoring(void *ctx)
+{
+    struct coracle_lock *self = ctx;
+    client_key_monitor_free(TAKE(self->key_monitor));
+}
+
 enum coracle_status coracle_lock_acquire(struct coracle *client, const char *name,
                                          struct coracle_bytes value, int64_t ttl_s,
                                          int64_t timeout_ms, struct coracle_lock **ret_lock)
@@ -111,11 +132,13 @@ enum coracle_status coracle_lock_acquire(struct coracle *client, const char *nam
         (void)nanosleep(&retry_pause, NULL);
         status = contend(self, &contender);
     }
-    if (status == CORACLE_OK)
-        *ret_lock = self;
-    else
+    if (status != CORACLE_OK) {
         coracle_lock_release(self);
-    return status;
+        return status;
+    }
+    library_run(client, start_monitoring, self);
+    *ret_lock = self;
+    return CORACLE_OK;
 }
 
 int64_t coracle_lock_token(const struct coracle_lock *lock)
@@ -125,13 +148,19 @@ int64_t coracle_lock_token(const struct coracle_lock *lock)
 
 enum coracle_status coracle_lock_hold(struct coracle_lock *lock, int64_t timeout_ms)
 {
-    return coracle_lease_hold(lock->lease, timeout_ms);
+    if (coracle_lease_hold(lock->lease, timeout_ms) == CORACLE_OK)
+        return CORACLE_OK;
+    return library_fail(CORACLE_LEASE_LOST,
+                        "the lock is lost: %s was deleted, or its lease has expired or was revoked",
+                        lock->key.data);
 }
 
 void coracle_lock_release(struct coracle_lock *lock)
 {
     if (!lock)
         return;
+    if (lock->key_monitor)
+        library_run(lock->client, stop_monitoring, lock);
     coracle_lease_close(lock->lease);
     arena_done(&lock->arena);
     free(lock);

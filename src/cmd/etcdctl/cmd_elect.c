@@ -110,22 +110,6 @@ static int listen_to(struct ctl *ctl, const char *name)
 
 /* ---- campaigning ------------------------------------------------------------------------ */
 
-static int lead(struct session *session, const struct session_turn *turn)
-{
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    const Etcdserverpb__RangeResponse *response = NULL;
-    request.key = field_of_bytes(bytes_str(turn->key));
-    int code = session_range(session, &request, &response);
-    if (!code)
-        code = print_range(session->ctl, response, false);
-    (void)fflush(stdout);
-    if (code)
-        return code;
-    session_wait(session);
-    return session->interrupted ? session_give_up(session, turn)
-                                : ctl_fail(CTL_ERROR, "elect: session expired");
-}
-
 static int campaign(struct ctl *ctl, const char *name, const char *proposal)
 {
     struct session session;
@@ -134,7 +118,9 @@ static int campaign(struct ctl *ctl, const char *name, const char *proposal)
     if (!code)
         code = session_take_turn(&session, name, proposal, &turn);
     if (!code)
-        code = lead(&session, &turn);
+        code = session_hold(&session, &turn, "elect: session expired");
+    if (!code && !session_is_lost(&session))
+        code = session_give_up(&session, &turn);
     session_end(&session);
     return code;
 }

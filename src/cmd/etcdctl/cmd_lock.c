@@ -1,4 +1,6 @@
+#include "base/clock.h"
 #include "etcdctl/concurrency.h"
+#include "etcdctl/descendants.h"
 #include "etcdctl/session.h"
 #include "tool/exec.h"
 
@@ -8,24 +10,37 @@
 
 const struct flag lock_flags[] = {
     INT_FLAG(struct lock_options, ttl, "ttl", "10",
-             "seconds until the lock is released if its holder dies"),
+             "seconds until the lock is released if its holder dies or is cut off"),
     {0},
 };
 
 struct running {
     struct ctl *ctl;
-    pid_t pid;
+    pid_t pid; /* 0: it has exited */
     int status;
-    bool over;
 };
 
+/* Also waits for the orphans that this process has adopted. */
 static void on_child(void *ctx, int number)
 {
     struct running *self = ctx;
-    if (self->pid > 0 && waitpid(self->pid, &self->status, WNOHANG) == self->pid) {
-        self->over = true;
+    int status;
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+        if (pid != self->pid)
+            continue;
+        self->pid = 0;
+        self->status = status;
         io_loop_stop(self->ctl->loop);
     }
+}
+
+static int fail_as_lost(const struct session *session, const char *consequence)
+{
+    return ctl_fail(CTL_ERROR, "session expired: %s, so %s",
+                    clock_mono_ms() >= session->safe_until_ms
+                        ? "the lock's lease was not renewed within its --ttl"
+                        : "the lock's key or lease is gone",
+                    consequence);
 }
 
 /* While it runs the lease is kept alive; a signal is left to the command. */
@@ -44,13 +59,24 @@ static int command_run(struct session *session, const struct session_turn *turn,
     (void)fflush(stdout);
     if (!err_ok(io_loop_signal_add(ctl->loop, SIGCHLD, on_child, running)))
         return ctl_fail(CTL_ERROR, "signals cannot be caught");
+    struct descendants descendants;
+    descendants_init(&descendants, &ctl->arena);
+    if (session_is_lost(session))
+        return fail_as_lost(session, "the command was not run");
     err e =
         exec_start(words, (struct strings){extra, COUNT(extra)}, &ctl->arena, &running->pid, &why);
     if (!err_ok(e))
         return ctl_fail(CTL_ERROR, "%s", why);
-    while (!running->over)
+    while (running->pid && !session_is_lost(session))
         io_loop_run(ctl->loop);
-    running->pid = 0;
+    if (session_is_lost(session)) {
+        /* First, because writing to stderr may block, or end this process. */
+        descendants_terminate(&descendants, running->pid);
+        int code = fail_as_lost(session, "the command and its children were sent SIGTERM");
+        while (running->pid)
+            io_loop_run(ctl->loop);
+        return code;
+    }
     why = exec_status_text(running->status, &ctl->arena);
     if (!why)
         return CTL_OK;
@@ -58,22 +84,18 @@ static int command_run(struct session *session, const struct session_turn *turn,
                     why);
 }
 
-static int hold(struct session *session, const struct session_turn *turn)
+static int use_turn(struct session *session, const struct session_turn *turn,
+                    struct strings command)
 {
-    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    const Etcdserverpb__RangeResponse *response = NULL;
-    request.key = field_of_bytes(bytes_str(turn->key));
-    int code = session_range(session, &request, &response);
-    if (code)
+    int code = command.count > 0 ? command_run(session, turn, command)
+                                 : session_hold(session, turn, "session expired");
+    if (session->lost)
         return code;
-    if (response->n_kvs == 0)
-        return ctl_fail(CTL_ERROR, "lock lost on init");
-    code = print_range(session->ctl, response, false);
-    (void)fflush(stdout);
-    if (code)
-        return code;
-    session_wait(session);
-    return session->interrupted ? CTL_OK : ctl_fail(CTL_ERROR, "session expired");
+    if (session_give_up(session, turn))
+        return code ?: CTL_ERROR;
+    return session->lost && command.count > 0 && !code
+               ? fail_as_lost(session, "another client may have held the lock during the command")
+               : code;
 }
 
 int command_run_lock(struct ctl *ctl, const void *opaque, struct strings args)
@@ -86,15 +108,10 @@ int command_run_lock(struct ctl *ctl, const void *opaque, struct strings args)
                         "lock takes a lock name argument and an optional command to execute");
     const struct strings command = {args.items + 1, args.count - 1};
     int code = session_begin(&session, ctl, options->ttl > 0 ? options->ttl : 1);
-    if (!code) {
+    if (!code)
         code = session_take_turn(&session, args.items[0], "", &turn);
-        if (!code) {
-            code =
-                command.count > 0 ? command_run(&session, &turn, command) : hold(&session, &turn);
-            if (!session.lost)
-                code = session_give_up(&session, &turn) && !code ? CTL_ERROR : code;
-        }
-    }
+    if (!code)
+        code = use_turn(&session, &turn, command);
     session_end(&session);
     return code;
 }

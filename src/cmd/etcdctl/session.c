@@ -1,10 +1,13 @@
 #include "etcdctl/session.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "etcdctl/kv.h"
 
 #include <inttypes.h>
 #include <signal.h>
+
+#define EXPIRED_TEXT "mutex: session is expired"
 
 /* ---- waiting ---------------------------------------------------------------------------- */
 
@@ -22,17 +25,37 @@ static void on_lost(void *ctx)
     io_loop_stop(self->ctl->loop);
 }
 
+/* A late first answer proves nothing, and the next renewal follows at once. */
+static void on_renewed(void *ctx, const Etcdserverpb__LeaseKeepAliveResponse *response)
+{
+    struct session *self = ctx;
+    uint64_t safe_until_ms = client_keepalive_safe_until_ms(self->keepalive);
+    if (safe_until_ms <= clock_mono_ms())
+        return;
+    self->safe_until_ms = safe_until_ms;
+    io_loop_timer_at(self->ctl->loop, &self->expiry, safe_until_ms);
+    io_loop_stop(self->ctl->loop);
+}
+
+bool session_is_lost(struct session *self)
+{
+    self->lost |= self->safe_until_ms && clock_mono_ms() >= self->safe_until_ms;
+    return self->lost;
+}
+
+static bool is_over(struct session *self)
+{
+    return session_is_lost(self) || self->interrupted;
+}
+
+/* The error of a wait that is_over has ended. */
 static int canceled(const struct session *self)
 {
+    if (!self->interrupted)
+        return ctl_fail(CTL_ERROR, EXPIRED_TEXT);
     if (self->quiet)
         return CTL_ERROR;
     return ctl_fail(CTL_ERROR, "context canceled");
-}
-
-void session_wait(struct session *self)
-{
-    while (!self->lost && !self->interrupted)
-        io_loop_run(self->ctl->loop);
 }
 
 /* ---- calls ------------------------------------------------------------------------------ */
@@ -51,7 +74,7 @@ static void on_done(void *ctx, const struct client_result *result)
     io_loop_stop(self->session->ctl->loop);
 }
 
-/* interruptible: a signal ends it. */
+/* interruptible: a signal or the loss of the session ends it. */
 static int call(struct session *self, const struct client_method *method,
                 const ProtobufCMessage *message, bool interruptible,
                 const ProtobufCMessage **ret_response)
@@ -67,14 +90,14 @@ static int call(struct session *self, const struct client_method *method,
         .done = on_done,
         .ctx = &asked,
     };
-    if (interruptible && self->interrupted)
+    if (interruptible && is_over(self))
         return canceled(self);
     io_loop_refresh(ctl->loop);
     struct client_call *started = client_call_start(ctl->client, &request);
     bool cancelled = false;
     while (!asked.over) {
         io_loop_run(ctl->loop);
-        if (!asked.over && !cancelled && interruptible && self->interrupted) {
+        if (!asked.over && !cancelled && interruptible && is_over(self)) {
             cancelled = true;
             client_call_cancel(started);
         }
@@ -112,6 +135,7 @@ int session_begin(struct session *self, struct ctl *ctl, int64_t ttl_s)
     Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
     const ProtobufCMessage *response = NULL;
     *self = (struct session){.ctl = ctl};
+    io_timer_init(&self->expiry, on_lost, self);
     int code = ctl_client(ctl);
     if (code)
         return code;
@@ -131,12 +155,16 @@ int session_begin(struct session *self, struct ctl *ctl, int64_t ttl_s)
     const struct client_keepalive_request keep = {
         .lease = granted->id,
         .patience_ms = granted->ttl > 0 ? (uint64_t)granted->ttl * 1000 : 1000,
+        .renewed = on_renewed,
         .lost = on_lost,
         .ctx = self,
     };
     self->lease = granted->id;
     self->keepalive = client_keepalive_new(ctl->client, &keep);
-    return CTL_OK;
+    /* The grant may have waited for a leader, so only a renewal shows how long the lease lasts. */
+    while (!self->safe_until_ms && !is_over(self))
+        io_loop_run(ctl->loop);
+    return is_over(self) ? canceled(self) : CTL_OK;
 }
 
 void session_end(struct session *self)
@@ -144,7 +172,10 @@ void session_end(struct session *self)
     Etcdserverpb__LeaseRevokeRequest revoke = ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
     const ProtobufCMessage *response = NULL;
     client_watch_stream_free(TAKE(self->watches));
+    client_key_monitor_free(TAKE(self->key_monitor));
     client_keepalive_free(TAKE(self->keepalive));
+    if (self->lease)
+        io_loop_timer_stop(self->ctl->loop, &self->expiry);
     revoke.id = self->lease;
     if (self->lease && !self->lost)
         (void)call(self, &client_lease_revoke, &revoke.base, false, &response);
@@ -176,22 +207,30 @@ static bool is_delete(void *ctx, const Etcdserverpb__WatchResponse *response,
     return event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE;
 }
 
-/* Until no key below name is older; *ret_waited says whether there was one. */
-static int wait_for_older(struct session *self, const char *name, int64_t created, bool *ret_waited)
+/* Until the turn's key is the oldest below name. One read shows both that key and the one before
+ * it, because the key may go at any time. */
+static int wait_for_older(struct session *self, const char *name, struct session_turn *turn)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     below(self->ctl, name, &request);
     request.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
-    request.max_create_revision = created - 1;
-    *ret_waited = false;
-    for (;;) {
+    request.max_create_revision = turn->created;
+    request.limit = 2;
+    for (bool waited = false;; waited = true) {
         const Etcdserverpb__RangeResponse *response = NULL;
         int code = session_range(self, &request, &response);
-        if (code || response->n_kvs == 0)
+        if (code)
             return code;
-        *ret_waited = true;
-        code = session_watch(self, bytes_of_field(response->kvs[0]->key), BYTES_NONE,
-                             response->header ? response->header->revision : 0, is_delete, NULL);
+        if (session_is_lost(self) || !response->n_kvs ||
+            response->kvs[0]->create_revision != turn->created)
+            return ctl_fail(CTL_ERROR, EXPIRED_TEXT);
+        int64_t revision = response->header ? response->header->revision : 0;
+        if (waited)
+            turn->revision = revision;
+        if (response->n_kvs == 1)
+            return CTL_OK;
+        code = session_watch(self, bytes_of_field(response->kvs[1]->key), BYTES_NONE, revision + 1,
+                             is_delete, NULL);
         if (code)
             return code;
     }
@@ -240,25 +279,33 @@ int session_take_turn(struct session *self, const char *name, const char *value,
     struct session_turn turn = {
         .key = arena_printf(&self->ctl->arena, "%s/%" PRIx64, name, (uint64_t)self->lease),
     };
-    bool waited = false;
     int code = enqueue(self, value, &turn);
     if (!code)
-        code = wait_for_older(self, name, turn.created, &waited);
+        code = wait_for_older(self, name, &turn);
     if (code)
         return code;
-    if (waited) { /* it may have gone in the meantime */
-        Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-        const Etcdserverpb__RangeResponse *response = NULL;
-        request.key = field_of_bytes(bytes_str(turn.key));
-        code = session_range(self, &request, &response);
-        if (code)
-            return code;
-        if (response->n_kvs == 0)
-            return ctl_fail(CTL_ERROR, "mutex: session is expired");
-        turn.revision = response->header ? response->header->revision : 0;
-    }
+    const struct client_key_monitor_request own = {bytes_str(turn.key), turn.created, on_lost,
+                                                   self};
+    self->key_monitor = client_key_monitor_new(self->ctl->client, &own);
     *ret_turn = turn;
     return CTL_OK;
+}
+
+int session_hold(struct session *self, const struct session_turn *turn, const char *lost_text)
+{
+    Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
+    const Etcdserverpb__RangeResponse *response = NULL;
+    request.key = field_of_bytes(bytes_str(turn->key));
+    int code = session_range(self, &request, &response);
+    if (code)
+        return code;
+    self->lost |= response->n_kvs == 0;
+    if (!session_is_lost(self))
+        code = print_range(self->ctl, response, false);
+    (void)fflush(stdout);
+    while (!code && !is_over(self))
+        io_loop_run(self->ctl->loop);
+    return code || self->interrupted ? code : ctl_fail(CTL_ERROR, "%s", lost_text);
 }
 
 int session_give_up(struct session *self, const struct session_turn *turn)
@@ -277,7 +324,13 @@ int session_give_up(struct session *self, const struct session_turn *turn)
     txn.n_compare = txn.n_success = 1;
     txn.compare = compares;
     txn.success = thens;
-    return call(self, &client_kv_txn, &txn.base, false, &response);
+    /* From here on only the answer counts: a slow release loses nothing. */
+    client_key_monitor_free(TAKE(self->key_monitor));
+    bool was_lost = self->lost;
+    int code = call(self, &client_kv_txn, &txn.base, false, &response);
+    if (!code)
+        self->lost = was_lost || !((const Etcdserverpb__TxnResponse *)response)->succeeded;
+    return code;
 }
 
 /* ---- watching --------------------------------------------------------------------------- */
@@ -322,15 +375,13 @@ int session_watch(struct session *self, struct bytes key, struct bytes range_end
         .ctx = &watched,
     };
     struct client_watch *watch = client_watch_start(self->watches, &request);
-    while (!watched.over && !watched.ended && !self->interrupted && !self->lost)
+    while (!watched.over && !watched.ended && !is_over(self))
         io_loop_run(self->ctl->loop);
     if (!watched.ended)
         client_watch_cancel(watch);
     if (watched.over)
         return CTL_OK;
-    if (self->interrupted)
+    if (is_over(self))
         return canceled(self);
-    if (self->lost)
-        return ctl_fail(CTL_ERROR, "mutex: session is expired");
     return ctl_fail(CTL_ERROR, "lost watcher waiting for delete");
 }

@@ -13,6 +13,7 @@
 static struct coracle *client;
 static struct coracle_watch *watches[WATCHES_MAX];
 static size_t watch_count;
+static struct coracle_lock *lock;
 static char answer[4096];
 
 /* Reads so many changes of one watch, and names their versions. */
@@ -41,6 +42,10 @@ static enum coracle_status run(const char *verb, const char *word, size_t number
         return coracle_watch_open(client, key, CORACLE_EXACT, 0, &watches[watch_count++]);
     if (strcmp(verb, "changes") == 0)
         return read_changes(watches[strtoul(word, NULL, 10)], number);
+    if (strcmp(verb, "lock") == 0)
+        return coracle_lock_acquire(client, word, coracle_text("v"), (int64_t)number, -1, &lock);
+    if (strcmp(verb, "hold") == 0)
+        return coracle_lock_hold(lock, (int64_t)number);
     enum coracle_status status = coracle_get(client, key, CORACLE_EXACT, &result);
     coracle_result_free(result);
     return status;
@@ -70,6 +75,7 @@ int main(int argc, char **argv)
     }
     while (watch_count > 0)
         coracle_watch_close(watches[--watch_count]);
+    coracle_lock_release(lock);
     coracle_close(client);
     return 0;
 }

@@ -20,6 +20,10 @@ process_tests += [
   ['clients-cut-off', 'ordinary', [files('cut_off_test.py'), etcd_exe, fault_switch, 'go-3.7,python,node']],
   ['clients-cut-off-all', 'release', [files('cut_off_test.py'), etcd_exe, fault_switch,
     'go-3.4,go-3.5,go-3.6,go-3.7,java']],
+  ['clients-holders', 'ordinary', [files('holders_test.py'), etcd_exe, etcdctl_exe, library_shell, fault_switch],
+    {'topics': ['lock']}],
+  ['clients-holders-long', 'release', [files('holders_test.py'), etcd_exe, etcdctl_exe, library_shell, fault_switch,
+    '--rounds', '25', '--seed', '2'], {'topics': ['lock'], 'fronts': 32}],
   # Rust's client takes minutes to build, so only the release tier has it.
   ['clients-gauntlet', 'ordinary', [files('gauntlet_test.py'), etcd_exe, '--only',
     'go,python,node,java', '--seconds', '5']],

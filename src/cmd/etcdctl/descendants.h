@@ -1,0 +1,27 @@
+/* A command and all processes that it has started, for `lock`.
+ *
+ * The command stays in etcdctl's process group, so that it can use the terminal and gets Ctrl-C.
+ * That group may hold the caller's other processes too, so descendants are found through /proc.
+ * Thread: one at a time.  Owns: nothing; lists lie in the arena. */
+#pragma once
+
+#include "base/arena.h"
+
+#include <sys/types.h>
+
+struct process_list {
+    pid_t *ids;
+    size_t count, capacity;
+};
+
+struct descendants {
+    struct arena *arena;
+    struct process_list earlier; /* children that are not the command's, as that of `> >(tee)` */
+};
+
+/* Call before the command starts. From then on, orphans become children of this process, which has
+ * to wait for them. */
+void descendants_init(struct descendants *self, struct arena *arena);
+/* Sends SIGTERM to each, once. Without /proc, only the command gets it.
+ * command: 0 if it has been waited for. */
+void descendants_terminate(struct descendants *self, pid_t command);
