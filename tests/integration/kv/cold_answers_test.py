@@ -29,7 +29,8 @@ TAIL_BYTES = 8 << 20  # the newest changes stay in memory
 
 
 def key_of(number):
-    return b"k/%04d" % number + b"x" * (number % 7)
+    """Long, so that a list of keys alone is too large to be sent in one piece."""
+    return b"k/%04d" % number + b"x" * (200 + number % 7)
 
 
 class Store:

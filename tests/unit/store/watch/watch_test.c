@@ -615,7 +615,13 @@ static void test_a_lost_previous_value_ends_the_watcher(void **state)
     assert_int_equal(log.compacted, spec.start_revision);
     MUST_OK(watch_create(log.hub, log.stream, &spec, mvcc_store_view(rig.store), &id));
     run(&log);
-    assert_int_equal(log.events, 1); /* or a client that resumes there would loop */
+    assert_int_equal(log.events, 0);
+    assert_int_equal(log.compacted, spec.start_revision + 1); /* or a resuming client would loop */
+    log.compacted = 0;
+    spec.flags |= WATCH_NO_PUT; /* it is owed no such event */
+    MUST_OK(watch_create(log.hub, log.stream, &spec, mvcc_store_view(rig.store), &id));
+    run(&log);
+    assert_int_equal(log.compacted, 0);
     tear_down(&rig, &log);
 }
 
