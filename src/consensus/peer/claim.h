@@ -18,6 +18,8 @@
 #define CLAIM_HEADERS 5
 /* A process that waits without any data says so in its 503. */
 #define EMPTY_HEADER "X-Coracle-Empty"
+/* Likewise, if it has a store of its own. The value is peer_lobby_facts.lone_id. */
+#define LONE_HEADER "X-Coracle-Lone"
 
 /* The texts lie in the arena. */
 void claim_write(const struct replace_claim *claim, struct arena *arena,

@@ -31,6 +31,10 @@ static err parse(struct peer_fetch *self, const struct peer_conn *conn,
     struct bytes body = peer_conn_body(conn);
     if (status != 200 && self->config.what == PEER_FETCH_CLAIM)
         return claim_refusal_read(status, body);
+    uint64_t lone_id;
+    if (self->config.lone_id && err_ok(id_parse(peer_conn_header(conn, LONE_HEADER), &lone_id)) &&
+        lone_id != self->config.lone_id)
+        return ERR_EXISTS;
     if (status != 200)
         return peer_conn_header(conn, EMPTY_HEADER).data ? ERR_NOT_FOUND : ERR_MISMATCH;
     if (self->config.what == PEER_FETCH_VERSION)
@@ -108,6 +112,14 @@ static bool free_if_over(void *ctx)
     arena_done(&self->arena);
     free(self);
     return false;
+}
+
+void peer_fetch_cancel(struct peer_fetch *self)
+{
+    if (!self)
+        return;
+    self->over = true;
+    (void)free_if_over(self);
 }
 
 err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch **ret_fetch)

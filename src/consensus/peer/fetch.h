@@ -47,6 +47,7 @@ struct peer_fetch_config {
     const char *const *urls;           /* asked in this order; copied */
     size_t url_count;
     uint64_t timeout_ms; /* of each URL; etcd: 1 s + election timeout */
+    uint64_t lone_id;    /* this process's (lobby.h); with one, ERR_EXISTS: another has one too */
     /* Called once, later, from the loop. The result is valid during the call.
      * OK; ERR_UNREACHABLE nobody answered; ERR_SYNTAX, ERR_MISMATCH: what
      * the last one did, if all answered wrongly; ERR_NOT_FOUND: it waits without any data
@@ -61,6 +62,8 @@ struct peer_fetch;
 
 /* Fails: ERR_LIMIT too many URLs; ERR_USAGE none. */
 MUST err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch **ret_fetch);
+/* Before `done`, which is then not called. Not from inside an event. NULL is legal. */
+void peer_fetch_cancel(struct peer_fetch *self);
 
 /* The answer to GET /members: an array of members, whatever their order.
  * Fails: ERR_SYNTAX; ERR_LIMIT more than MEMBERS_MAX. */

@@ -25,12 +25,16 @@ static void http_begin(void *conn, struct http_exchange *exchange)
 {
     const struct peer_lobby *self = peer_conn_net(conn)->ctx;
     const struct replace_claim *claim = &self->facts->claim;
-    char id[ID_TEXT_MAX];
+    char id[ID_TEXT_MAX], lone_id[ID_TEXT_MAX];
     const struct http_header from = {BYTES_LIT("X-Server-From"),
                                      bytes_str(id_text(claim->old_id, id))};
     const struct http_header empty = {BYTES_LIT(EMPTY_HEADER), BYTES_LIT("true")};
+    const struct http_header lone = {BYTES_LIT(LONE_HEADER),
+                                     bytes_str(id_text(self->facts->lone_id, lone_id))};
     if (asks_for(claim, http_exchange_target(exchange)))
         http_response_begin(exchange, 200, &from, 1, 0);
+    else if (self->facts->lone_id)
+        http_response_begin(exchange, 503, &lone, 1, 0);
     else
         http_response_begin(exchange, 503, &empty, self->facts->is_empty ? 1 : 0, 0);
     http_response_end(exchange);

@@ -11,6 +11,9 @@ struct tls_session;
 struct peer_lobby_facts {
     struct replace_claim claim; /* old_id 0: none is made */
     bool is_empty;              /* its directories hold nothing */
+    /* Not 0: it is about to serve a cluster of one (datadir/lone_store.h). The number is random, so
+     * that the process can recognise its own answer. */
+    uint64_t lone_id;
 };
 
 struct peer_lobby;

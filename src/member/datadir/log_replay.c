@@ -3,8 +3,12 @@
 #include "raft/codec.h"
 #include "raft/conf_codec.h"
 #include "raft/confchange.h"
+#include "state/request.h"
+#include "state/v2_tree.h"
+#include "wire/binary.h"
 
 #include <limits.h>
+#include <sys/param.h>
 
 _Static_assert((int)STATE_CONF_ADD == RAFT_ADD_NODE && (int)STATE_CONF_REMOVE == RAFT_REMOVE_NODE &&
                    (int)STATE_CONF_UPDATE == RAFT_UPDATE_NODE &&
@@ -99,21 +103,47 @@ static void change_members(const struct raft_entry *entry, struct membership **m
     *members = next;
 }
 
-err log_replay_members(struct wal_log *log, struct membership **ret_members)
+/* A request of the v2 API lies in the entry bare, or as a field. */
+static bool may_write_keys(struct bytes data)
 {
-    struct membership *members = membership_new();
-    for (uint64_t index = wal_log_first_index(log); index <= wal_log_last_index(log); index++) {
+    enum { FIELD_V2 = 2, V2_FIELD_PATH = 3 };
+    struct bytes nested = wire_field_find(data, FIELD_V2, WIRE_BYTES).bytes;
+    return request_changes_keys_or_leases(data) ||
+           bytes_has_prefix(wire_field_find(data, V2_FIELD_PATH, WIRE_BYTES).bytes,
+                            BYTES_LIT(V2_TREE_CLIENTS)) ||
+           bytes_has_prefix(wire_field_find(nested, V2_FIELD_PATH, WIRE_BYTES).bytes,
+                            BYTES_LIT(V2_TREE_CLIENTS));
+}
+
+err log_replay_outlook(struct wal_log *log, uint64_t applied_index, const struct membership *stored,
+                       struct log_outlook *ret_outlook)
+{
+    struct log_outlook outlook = {.members = membership_versioned(stored, stored->version)};
+    for (uint64_t index = MAX(applied_index + 1, wal_log_first_index(log));
+         index <= wal_log_last_index(log); index++) {
         struct raft_entry entry;
         size_t count;
         err e = wal_log_entries(log, index, index + 1, 0, 1, &entry, &count);
         if (e.code) {
-            membership_free(members);
+            membership_free(outlook.members);
             return e;
         }
-        change_members(&entry, &members);
+        change_members(&entry, &outlook.members);
+        outlook.writes_keys |= entry.type == RAFT_ENTRY_NORMAL && may_write_keys(entry.data);
         raft_entries_unref(&entry, count);
     }
-    *ret_members = members;
+    *ret_outlook = outlook;
+    return OK;
+}
+
+err log_replay_members(struct wal_log *log, struct membership **ret_members)
+{
+    struct membership *none = membership_new();
+    struct log_outlook outlook;
+    err e = log_replay_outlook(log, 0, none, &outlook);
+    membership_free(none);
+    TRY(e);
+    *ret_members = outlook.members;
     return OK;
 }
 

@@ -20,6 +20,16 @@ MUST err log_replay_entry(struct wal_log *log, uint64_t index, enum log_replay_s
 /* The same for an entry that is in no log. Fails: ERR_CORRUPT. */
 MUST err log_replay_apply(const struct raft_entry *entry, enum log_replay_scope scope,
                           struct state *state);
+
+struct log_outlook {
+    struct membership *members; /* the caller's */
+    bool writes_keys;           /* an entry may */
+};
+
+/* What the entries after applied_index, committed or not, would make of a store with these members.
+ * Fails: as wal_log_entries. */
+MUST err log_replay_outlook(struct wal_log *log, uint64_t applied_index,
+                            const struct membership *stored, struct log_outlook *ret_outlook);
 /* The members that the log's entries have added and not removed. Only the founders have names.
  * The caller owns the result. Fails: as wal_log_entries. */
 MUST err log_replay_members(struct wal_log *log, struct membership **ret_members);

@@ -19,6 +19,7 @@ datadir_src = files(
   'lineage.c',
   'log_metadata.c',
   'log_replay.c',
+  'lone_store.c',
   'namesake.c',
   'newest.c',
   'observation.c',

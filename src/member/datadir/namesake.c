@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-static bool shares_a_url(const struct member *listed, const struct url_list *urls)
+bool namesake_shares_url(const struct member *listed, const struct url_list *urls)
 {
     for (size_t i = 0; i < listed->peer_urls.count; i++)
         for (size_t j = 0; j < urls->count; j++)
@@ -14,13 +14,13 @@ static bool shares_a_url(const struct member *listed, const struct url_list *url
 static bool is_namesake(const struct member *listed, const struct config *config)
 {
     return (!listed->name[0] || strcmp(listed->name, config->name) == 0) &&
-           shares_a_url(listed, &config->advertise_peer_urls);
+           namesake_shares_url(listed, &config->advertise_peer_urls);
 }
 
 static bool may_be_this_host(const struct member *listed, const struct config *config)
 {
     return strcmp(listed->name, config->name) == 0 ||
-           shares_a_url(listed, &config->advertise_peer_urls);
+           namesake_shares_url(listed, &config->advertise_peer_urls);
 }
 
 err namesake_check(const struct config *config, uint64_t member_id, const struct member *members,

@@ -17,6 +17,8 @@
 #include "config/config.h"
 #include "state/members.h"
 
+/* Whether one of the member's peer URLs is among these, as text. */
+bool namesake_shares_url(const struct member *listed, const struct url_list *urls);
 /* member_id: the log's. A forced start passes, because it removes all other members.
  * Fails: ERR_MISMATCH, with *ret_reason in the arena. */
 MUST err namesake_check(const struct config *config, uint64_t member_id,

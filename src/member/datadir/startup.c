@@ -13,6 +13,7 @@
 #include "datadir/forced_out.h"
 #include "datadir/join.h"
 #include "datadir/log_metadata.h"
+#include "datadir/lone_store.h"
 #include "datadir/placeholder.h"
 #include "datadir/repair_record.h"
 #include "datadir/replacement.h"
@@ -30,6 +31,7 @@ struct start {
     struct observation seen;
     uint64_t claimed; /* as observation_make takes it */
     bool has_dirs;
+    const char *problem; /* of a refusal that problem_of cannot name */
     const char **reason;
 };
 
@@ -168,6 +170,14 @@ static err run(struct start *self)
     return boot_fill_start(boot, self->reason);
 }
 
+static err run_unless_lone(struct start *self)
+{
+    err e = lone_store_check(&self->seen, self->reason);
+    if (err_is(e, ERR_MISMATCH))
+        self->problem = PROBLEM_ID("single-member");
+    return e.code ? e : run(self);
+}
+
 static err jump(struct start *self)
 {
     TRY(boot_prepare(self->boot, &self->config.boot, self->reason));
@@ -211,7 +221,7 @@ static err act(struct start *self)
         TRY(make_dirs(self));
     switch (action) {
     case START_RUN:
-        return run(self);
+        return run_unless_lone(self);
     case START_RESYNC:
         return resync(self);
     case START_DISCOVER:
@@ -287,7 +297,7 @@ err startup_open(struct boot *self, const struct startup_config *config, const c
             e = ERR_UNREACHABLE; /* a name server has failed, and etcd does not wait for it */
         if (runs && config->replacement)
             replacement_opened(config->replacement, seen);
-        self->problem = e.code ? problem_of(seen, e) : NULL;
+        self->problem = e.code ? start.problem ?: problem_of(seen, e) : NULL;
         observation_done(seen);
         if (runs || e.code)
             return e;

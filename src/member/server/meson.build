@@ -20,6 +20,7 @@ server_src = files(
   'life.c',
   'life_settings.c',
   'listeners.c',
+  'lone_monitor.c',
   'member.c',
   'member_chart.c',
   'member_files.c',

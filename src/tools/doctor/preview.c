@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "bolt/reader.h"
+#include "datadir/lone_store.h"
 #include "datadir/observation.h"
 #include "doctor/v2_store.h"
 #include "doctor/v2_users.h"
@@ -101,11 +102,15 @@ static void report_refusal(struct host *host, const struct observation *seen, co
 }
 
 /* NULL if the start would not come so far. */
-static const char *report(struct host *host, const struct observation *seen)
+static const char *report(struct host *host, struct observation *seen)
 {
     const char *dir = host->config.data_dir, *why = "";
     /* An etcd that has never stored a v3 key has all its data in the log. */
     bool is_young_etcd = seen->decision.action == START_REBUILD && seen->import.has_v2_store;
+    if (seen->decision.action == START_RUN && lone_store_check(seen, &why).code) {
+        report_refusal(host, seen, why);
+        return NULL;
+    }
     switch (is_young_etcd ? START_TAKE_OVER : seen->decision.action) {
     case START_RUN:
     case START_INSTALL:

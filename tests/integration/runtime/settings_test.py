@@ -65,11 +65,13 @@ def refused(values, words, data):
     return error
 
 
-def works(values, says="now serving peer/client/metrics"):
+def works(values, says="now serving peer/client/metrics", status=None):
     with Cluster(ETCD, 0) as cluster:
         member = Member(cluster, "by-variables", ETCD, 0, 0)
         member.args, member.environment = lambda: [ETCD], values
         member.start().wait_for_log(says)
+        if status:
+            member.wait_exit(status)
 
 
 def lines_are_named(good, data):
@@ -108,7 +110,9 @@ def main():
             shutil.rmtree(os.path.dirname(data))
             works(dict(good, ETCD_INITIAL_CLUSTER="etcd2=http://%s:%d" % (listed, peer),
                        ETCD_INITIAL_ADVERTISE_PEER_URLS="http://%s:%d" % (advertised, peer)))
-        works(good, says="this member is a cluster of one")
+        works(good, says="it has never held a key", status=1)
+        works(dict(good, ETCD_INITIAL_CLUSTER=good["ETCD_INITIAL_CLUSTER"].replace("127.0.0.1", "localhost")),
+              says="this member is a cluster of one")
     finally:
         shutil.rmtree(root, ignore_errors=True)
     print("%d mistakes refused in %.1f s" % (

@@ -7,6 +7,7 @@ process_tests += [
     'no_founding_beside_a_restored_member', 'a_preview_changes_nothing']],
   ['start-facts-all', 'release', [files('facts_test.py'), start_programs]],
   ['start-status', 'ordinary', [files('status_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe, slow_sync]],
+  ['start-lone-store', 'ordinary', [files('lone_store_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe], {'fronts': 0}],
   ['start-own-name', 'ordinary', [files('own_name_test.py'), etcd_exe]],
   ['start-kept-repairs', 'ordinary', [files('kept_repairs_test.py'), start_programs,
     'waiting_for_a_store', 'half_of_the_files_moved']],
