@@ -166,7 +166,7 @@ def previous_values_of_closed_watches(etcd):
         while len(ended) < 300:
             response = next(responses)
             assert all(e.prev_kv for e in response.events), response
-            if last in (response.compact_revision, *(e.revision for e in response.events)):
+            if response.compact_revision in (last, last + 1) or last in (e.revision for e in response.events):
                 ended.add(response.watch_id)
 
 
