@@ -568,7 +568,8 @@ static const struct command commands[] = {
          "Waits for the lock, prints its key, and holds it until interrupted. If you give a "
          "command, etcdctl\n"
          "runs it under the lock and exits with its exit code. The command gets ETCD_LOCK_KEY and\n"
-         "ETCD_LOCK_REV in its environment. Put \"--\" before a command that has options.",
+         "ETCD_LOCK_REV in its environment. Put \"--\" before a command that has options.\n"
+         "If the lock is lost, the command and its descendants get SIGTERM, and etcdctl fails.",
      .group = GROUP_CONCURRENCY,
      .flags = lock_flags,
      .options_bytes = sizeof(struct lock_options),

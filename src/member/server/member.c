@@ -23,6 +23,7 @@
 #include "server/largest_prefixes.h"
 #include "server/life.h"
 #include "server/listeners.h"
+#include "server/lone_monitor.h"
 #include "server/member_files.h"
 #include "server/member_metrics.h"
 #include "server/member_tls.h"
@@ -77,6 +78,7 @@ struct member_run {
     struct examination examination;
     struct idle idle;
     struct superseded superseded;
+    struct lone_monitor lone_monitor;
     struct largest_prefixes largest;
     struct replacer replacer;
     struct io_timer stop_timer, ready_timer, removed_timer, restart_timer;
@@ -413,6 +415,7 @@ static void take_down(struct member_run *self)
     container_health_done(&self->container_health);
     listeners_done(&self->listeners);
     replacer_done(&self->replacer);
+    lone_monitor_stop(&self->lone_monitor);
     examination_stop(&self->examination);
     idle_stop(&self->idle);
     superseded_stop(&self->superseded);
@@ -576,18 +579,23 @@ static const struct replica *current_replica(void *ctx)
     return self->life->replica;
 }
 
+static struct peer_fetch_config fetch_config(struct member_run *self)
+{
+    return (struct peer_fetch_config){
+        .loop = self->loop, .workers = self->resolvers, .dialer = &self->tls.dialer};
+}
+
 static err try_directory(struct member_run *self, unsigned failed_reads, const char **ret_reason)
 {
     *ret_reason = "out of descriptors or threads";
     TRY(make_life(self));
-    const struct startup_config startup = {
-        .config = self->config,
-        .boot = self->life->boot_config,
-        .may_ask = true,
-        .fetch = {.loop = self->loop, .workers = self->resolvers, .dialer = &self->tls.dialer},
-        .now_s = clock_wall_ns() / NS_PER_S,
-        .failed_reads = failed_reads,
-        .replacement = &self->replacer.replacement};
+    const struct startup_config startup = {.config = self->config,
+                                           .boot = self->life->boot_config,
+                                           .may_ask = true,
+                                           .fetch = fetch_config(self),
+                                           .now_s = clock_wall_ns() / NS_PER_S,
+                                           .failed_reads = failed_reads,
+                                           .replacement = &self->replacer.replacement};
     err e = startup_open(&self->life->boot, &startup, ret_reason);
     /* A forced start that waited would strike at the running member's next restart. */
     if (!err_is(e, ERR_LOCKED) || self->config->force_new_cluster)
@@ -688,6 +696,9 @@ static err start(struct member_run *self, const char **ret_reason)
     member_metrics_init(self->config, boot->member_id);
     member_watch_init(&self->watch, self->config, boot->member_id, boot->cluster_id);
     event_log_start(self->config, boot);
+    const struct lone_monitor_config lone = {self->config, fetch_config(self), boot->member_id,
+                                             current_replica, self};
+    lone_monitor_start(&self->lone_monitor, &lone);
     io_loop_timer_after(self->loop, &self->ready_timer, READY_POLL_MS);
     self->serves = true;
     if (self->leave_at_ms) /* the removal became known during the start */
