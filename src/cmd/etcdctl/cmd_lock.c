@@ -107,6 +107,8 @@ int command_run_lock(struct ctl *ctl, const void *opaque, struct strings args)
         return ctl_fail(CTL_BAD_ARGS,
                         "lock takes a lock name argument and an optional command to execute");
     const struct strings command = {args.items + 1, args.count - 1};
+    if (!command.count && ctl->format == FORMAT_TABLE) /* a command ignores -w */
+        return ctl_format_unsupported(ctl);
     int code = session_begin(&session, ctl, options->ttl > 0 ? options->ttl : 1);
     if (!code)
         code = session_take_turn(&session, args.items[0], "", &turn);

@@ -583,6 +583,7 @@ static const struct command commands[] = {
      .flags = elect_flags,
      .options_bytes = sizeof(struct elect_options),
      .takes_arguments = true,
+     .lacks = LACKS_TABLE,
      .run = command_run_elect},
     {.name = "auth",
      .use = "auth [command]",

@@ -139,7 +139,7 @@ static const char *remedy_for(err e)
 }
 
 err force_jump_run(struct boot *boot, const struct boot_config *config, int64_t amount,
-                   uint64_t now_s, const char **ret_reason)
+                   const char **ret_reason)
 {
     err e = jump_alone(boot, config, amount);
     boot_close_store(boot, config);

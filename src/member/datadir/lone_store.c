@@ -40,7 +40,7 @@ const char *lone_store_refusal(const struct config *config, const struct member 
                    : arena_printf(arena,
                                   "the listed host %s has another store. To keep the keys of this "
                                   "one, run `etcdutl "
-                                  "snapshot salvage FILE --replay-wal --data-dir %s%s%s`, and "
+                                  "snapshot salvage FILE --data-dir %s%s%s`, and "
                                   "restore FILE on each stopped "
                                   "host with that host's --name, --initial-cluster and "
                                   "--initial-advertise-peer-urls",

@@ -182,7 +182,7 @@ static err jump(struct start *self)
 {
     TRY(boot_prepare(self->boot, &self->config.boot, self->reason));
     return force_jump_run(self->boot, &self->config.boot, self->config.config->force_bump,
-                          self->config.now_s, self->reason);
+                          self->reason);
 }
 
 /* The damaged store stays in its place until its successor is installed (condemned.h). */

@@ -93,7 +93,10 @@ def formats_that_a_command_lacks(member, folder):
                 refused.add((form, line))
                 etcdctl(ETCDCTL, member, *words, stdin=stdin)
     assert ("table", "put k v") in refused and ("table", "lock l true") not in refused, refused
-    etcdctl(ETCDCTL, member, "-w", "table", "downgrade", "enable", "3.6", status=4)
+    before = applied_index(member)
+    for line in "downgrade enable 3.6", "lock l", "elect e p":
+        etcdctl(ETCDCTL, member, "-w", "table", *line.split(), status=4)
+    assert applied_index(member) == before
     etcdctl(ETCDCTL, member, "-w", "table", "defrag")
 
 
