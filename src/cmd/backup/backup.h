@@ -50,6 +50,8 @@ struct snapshot_options {
 extern const struct flag snapshot_flags[];
 int backup_run_snapshot(struct ctl *ctl, const void *options, struct strings args);
 
+int backup_run_highest(struct ctl *ctl, const void *options, struct strings args);
+
 struct nightly_options {
     bool check;
 };

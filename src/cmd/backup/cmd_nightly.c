@@ -57,7 +57,7 @@ static bool nightly_init(struct nightly *self, struct ctl *ctl)
     CHECK(uname(&system) == 0);
     *self = (struct nightly){
         .ctl = ctl,
-        .dir = job_setting("BACKUP_DIR", "/backups"),
+        .dir = job_setting("BACKUP_DIR", NIGHTLY_DEFAULT_DIR),
         .host = arena_copy_str(&ctl->arena, bytes_str(system.nodename)),
         .copy_to = job_setting("BACKUP_COPY_TO", NULL),
         .metrics =

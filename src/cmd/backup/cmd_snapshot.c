@@ -7,7 +7,6 @@
 #include "state/default_bump.h"
 
 #include <inttypes.h>
-#include <sys/param.h>
 
 #define O struct snapshot_options
 const struct flag snapshot_flags[] = {
@@ -21,21 +20,6 @@ const struct flag snapshot_flags[] = {
     {0},
 };
 #undef O
-
-/* If a timeline was not listed to its end, the bump's margin covers what follows its newest base.
- */
-static uint64_t highest_revision(const struct archive_catalog *catalog)
-{
-    uint64_t highest = 0;
-    for (size_t i = 0; i < catalog->count; i++) {
-        const struct archive_timeline *timeline = &catalog->timelines[i];
-        if (timeline->span_count)
-            highest = MAX(highest, (uint64_t)timeline->spans[timeline->span_count - 1].last);
-        if (timeline->is_cut)
-            highest = MAX(highest, (uint64_t)timeline->bases.items[timeline->bases.count - 1].last);
-    }
-    return highest;
-}
 
 static void tell_lacks(struct snapshot_maker *self)
 {
@@ -71,7 +55,7 @@ static void tell(struct snapshot_maker *self)
 {
     const struct archive_image *image = &self->image;
     int64_t saved = archive_image_last_change(image);
-    int64_t highest = (int64_t)highest_revision(&self->source.catalog);
+    int64_t highest = archive_catalog_highest(&self->source.catalog);
     (void)printf("Snapshot saved at %s\n", self->output.path);
     (void)printf("Timeline %" PRIu32 ", revision %" PRId64 ": %" PRIu64 " keys and %zu leases\n",
                  self->goal.timeline->number, image->goal, image->key_count, image->leases.count);

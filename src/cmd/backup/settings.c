@@ -245,8 +245,9 @@ int settings_apply(const struct command *root, struct strings *args, struct aren
     struct call call;
     if (!call_parse(&call, root, *args, arena))
         return 0;
-    if (!path && (call.lacks_archive || strcmp(call.command->name, "nightly") == 0) &&
-        access(INSTALLED_FILE, F_OK) == 0)
+    bool needs_settings = call.lacks_archive || strcmp(call.command->name, "nightly") == 0 ||
+                          strcmp(call.command->name, "highest") == 0;
+    if (!path && needs_settings && access(INSTALLED_FILE, F_OK) == 0)
         path = INSTALLED_FILE;
     pair_token_with_key();
     int code = path ? load_files(path, arena) : 0;

@@ -12,8 +12,10 @@
 #include "datadir/startup.h"
 #include "etcd/force_check.h"
 #include "io/dir.h"
+#include "io/disk.h"
 #include "io/path.h"
 #include "offline/files.h"
+#include "state/default_bump.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -138,6 +140,26 @@ static err keep_copy(struct host *host, const struct force_check *check, const c
     return e.code ? e : offline_sync_dir(parent);
 }
 
+/* NULL if the copy and the second store fit. */
+static const char *lack_of_space(struct host *host, const struct force_check *check)
+{
+    struct arena *arena = &host->arena;
+    const struct boot *boot = &check->boot;
+    struct io_disk disk;
+    uint64_t needed = offline_tree_bytes(boot->member_dir, COPY_DEPTH, arena);
+    if (host->config.wal_dir[0])
+        needed += offline_tree_bytes(boot->log_dir, 1, arena);
+    if (host->config.force_bump)
+        needed += offline_tree_bytes(boot->store_parent, COPY_DEPTH, arena);
+    if (check->is_forced || io_disk_of_path(host->config.data_dir, &disk).code ||
+        disk.free_bytes >= needed)
+        return NULL;
+    return arena_printf(arena,
+                        "forcing needs about %" PRIu64 " MiB of disk space in %s, and %" PRIu64
+                        " MiB are free",
+                        (needed >> 20) + 1, host->config.data_dir, disk.free_bytes >> 20);
+}
+
 /* ── The start ──────────────────────────────────────────────────────────────────────────────── */
 
 static err start_forced(struct host *host, const char **ret_reason)
@@ -164,6 +186,21 @@ static err start_forced(struct host *host, const char **ret_reason)
     epoch_done(&epoch);
     storage_store_free(boot->store.storage);
     return e;
+}
+
+/* A smaller distance is this member's own lag, which the default covers. */
+static void pass_earlier_jumps(struct host *host, const struct force_check *check,
+                               struct force_trace highest)
+{
+    if (host->config.force_bump >= 0 || check->is_forced)
+        return;
+    force_trace_note(&highest, check->restored.revision, check->restored.place);
+    force_trace_folders(&highest, host->config.data_dir, &host->arena);
+    if (highest.revision - check->revision < BUMP_JUMP_MIN || highest.revision > ORIGIN_BUMPED_MAX)
+        return;
+    host->config.force_bump = highest.revision - check->revision + FORCED_BUMP;
+    (void)printf("%s has revision %" PRId64 " from an earlier recovery, so the jump passes that.\n",
+                 highest.place, highest.revision);
 }
 
 static int force(struct host *host, const struct force_check *check)
@@ -209,10 +246,13 @@ static const char *fault_of_settings(const struct host *host)
     return host->has_config && host->may_dial ? NULL : "cannot check the other members";
 }
 
-static int run(const struct host_options *how, const struct options *options)
+static int run(const struct host_options *how, const struct options *options, struct arena *arena)
 {
     struct host AUTO(host_done) host;
+    struct force_trace in_backups = {0};
     const char *reason;
+    if (!options->only_checks && options->amount < 0)
+        force_trace_backups(&in_backups, arena);
     if (host_open(&host, how, &reason).code)
         return fail(EXIT_USAGE, reason);
     if (fault_of_settings(&host))
@@ -224,13 +264,16 @@ static int run(const struct host_options *how, const struct options *options)
         host.config.force_bump = options->amount;
     struct force_check *check = ARENA_NEW(&host.arena, struct force_check);
     int code = EXIT_DONE;
-    if (force_check_run(check, &host, options->without, &reason).code)
+    if (force_check_run(check, &host, options->without, &reason).code ||
+        (options->only_checks && (reason = lack_of_space(&host, check)))) {
         code = fail(EXIT_REFUSED, arena_printf(&host.arena, "nothing was changed: %s", reason));
-    else if (options->only_checks)
+    } else if (options->only_checks) {
         (void)printf("%s %s.\n", host.config.name,
                      check->is_forced ? "is forced, but does not run" : "can be forced");
-    else
+    } else {
+        pass_earlier_jumps(&host, check, in_backups);
         code = force(&host, check);
+    }
     force_check_done(check);
     return code;
 }
@@ -262,5 +305,5 @@ int force_command_main(int argc, char **argv)
                                      .environment = environ,
                                      .settings_path =
                                          options.settings[0] ? options.settings : NULL};
-    return run(&how, &options);
+    return run(&how, &options, &arena);
 }

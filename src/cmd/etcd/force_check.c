@@ -214,6 +214,9 @@ static err ask_members(struct force_check *self, const char **ret_reason)
     *ret_reason = "out of descriptors";
     TRY(io_loop_new(&survey.fetch.loop));
     survey_run(&survey, membership_urls_of_others(self->members, 0, &host->arena));
+    for (size_t i = 0; i < survey.count; i++)
+        force_trace_note(&self->restored, survey.answers[i].result.origin.revision,
+                         survey.answers[i].url);
     const char *url = force_learner_find_leader(&survey);
     err e = url ? refuse(ret_reason, TEXT("the cluster has a leader, as %s answers", url))
                 : check_answers(self, &survey, ret_reason);
@@ -237,6 +240,7 @@ err force_check_run(struct force_check *self, struct host *host, struct strings 
     TRY(observe(self, ret_reason));
     TRY(forced_out_check(&self->fs, self->boot.member_dir, &host->arena, ret_reason));
     err e = read_members(self);
+    self->revision = self->boot.store.state ? mvcc_store_revision(self->boot.store.mvcc) : 0;
     boot_close_store(&self->boot, &self->startup.boot); /* the start loads it again */
     if (e.code)
         return boot_refuse(&self->boot, ret_reason, e, "cannot read the members in",

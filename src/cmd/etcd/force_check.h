@@ -10,12 +10,15 @@
 #include "cli/flags.h"
 #include "datadir/observation.h"
 #include "doctor/host.h"
+#include "etcd/force_traces.h"
 
 /* It must not move. */
 struct force_check {
-    struct boot boot;   /* its store is closed again */
-    bool is_forced;     /* already, and stopped, so the runbook may go on to start it */
-    bool is_unfinished; /* and that run was killed before it had cleared a marker */
+    struct boot boot;            /* its store is closed again */
+    bool is_forced;              /* already, and stopped, so the runbook may go on to start it */
+    bool is_unfinished;          /* and that run was killed before it had cleared a marker */
+    int64_t revision;            /* of its store, which may lag behind the log */
+    struct force_trace restored; /* the revision with which an answering member's data began */
 
     struct host *host;
     struct io_fs fs;

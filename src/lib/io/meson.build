@@ -1,6 +1,6 @@
 io_inc = declare_dependency(compile_args: '-I' + inc_root / 'io')
 io_deps = [base_dep, uv_dep, crypto_dep]
-io_src = files('address.c', 'background.c', 'bulk.c', 'dial.c', 'dir.c', 'disk.c', 'file.c',
+io_src = files('address.c', 'background.c', 'bulk.c', 'child_output.c', 'dial.c', 'dir.c', 'disk.c', 'file.c',
   'listener.c', 'lookup.c', 'loop.c', 'marker.c', 'pace.c', 'path.c',
   'read_only.c', 'replace.c', 'resources.c', 'route.c', 'reverse.c', 'scrub.c',
   'socket.c', 'splice.c', 'standard_files.c', 'thread.c', 'worker.c')

@@ -16,6 +16,7 @@ datadir_src = files(
   'import.c',
   'index_lag.c',
   'join.c',
+  'kept_folders.c',
   'lineage.c',
   'log_metadata.c',
   'log_replay.c',

@@ -392,6 +392,19 @@ err archive_catalog_load(struct archive_catalog *self, struct archive *archive,
     return OK;
 }
 
+int64_t archive_catalog_highest(const struct archive_catalog *self)
+{
+    int64_t highest = 0;
+    for (size_t i = 0; i < self->count; i++) {
+        const struct archive_timeline *timeline = &self->timelines[i];
+        if (timeline->span_count)
+            highest = MAX(highest, timeline->spans[timeline->span_count - 1].last);
+        if (timeline->is_cut)
+            highest = MAX(highest, timeline->bases.items[timeline->bases.count - 1].last);
+    }
+    return highest;
+}
+
 void archive_catalog_done(struct archive_catalog *self)
 {
     for (size_t i = 0; i < self->count; i++) {

@@ -51,6 +51,8 @@ struct archive_horizon {
 MUST err archive_catalog_load(struct archive_catalog *self, struct archive *archive,
                               struct archive_horizon horizon);
 void archive_catalog_done(struct archive_catalog *self);
+/* Of all timelines. One that is cut may go on a little beyond its newest base. */
+int64_t archive_catalog_highest(const struct archive_catalog *self);
 
 /* For a reader that misses an object: whether that base was pruned since it was listed. A bucket
  * may list it for some seconds more, so this may wait. If it was, `bases` holds those that stay. */

@@ -6,6 +6,8 @@
 #include "objects/objects.h"
 #include "tool/ctl.h"
 
+#define NIGHTLY_DEFAULT_DIR "/backups"
+
 /* A file or an object that is dated further ahead comes from a wrong clock. */
 #define NIGHTLY_FUTURE_S 3600
 

@@ -258,6 +258,23 @@ err offline_copy_tree(const char *from, const char *to, unsigned depth, struct a
     return OK;
 }
 
+uint64_t offline_tree_bytes(const char *path, unsigned depth, struct arena *arena)
+{
+    AUTO(io_names_done) struct io_names names = {0};
+    struct stat info;
+    uint64_t bytes = 0;
+    int dir;
+    if (!depth ||
+        io_open(offline_fs(), IO_CWD, path, IO_READ | IO_DIRECTORY | IO_FOLLOW, 0, &dir).code)
+        return stat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
+    (void)io_list(offline_fs(), dir, &names).code;
+    io_close(offline_fs(), dir);
+    for (size_t i = 0; i < names.count; i++)
+        bytes += offline_tree_bytes(arena_printf(arena, "%s/%s", path, names.names[i].text),
+                                    depth - 1, arena);
+    return bytes;
+}
+
 err offline_copy_durably(const char *from, const char *to)
 {
     int source;

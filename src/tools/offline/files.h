@@ -35,5 +35,7 @@ MUST err offline_sync_dir(const char *path);
 MUST err offline_sync_name(const char *file, struct arena *arena);
 /* Copies a directory to a new one, so many levels deep. Nothing is synced. */
 MUST err offline_copy_tree(const char *from, const char *to, unsigned depth, struct arena *arena);
+/* The bytes that such a copy takes. What cannot be read counts as empty. */
+uint64_t offline_tree_bytes(const char *path, unsigned depth, struct arena *arena);
 /* Copies a file to a new one, and syncs its bytes. */
 MUST err offline_copy_durably(const char *from, const char *to);

@@ -152,6 +152,42 @@ def forcing_after_an_undo_copies_again():
             assert wait_same(cluster.members) == revision
 
 
+def a_second_survivor_passes_the_first():
+    """The first has served and is lost. Each kind of trace shows how far it came."""
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        first, (second, third), revision = stopped_survivor(cluster)
+        folder, original = Path(cluster.dir), second.dir + ".original"
+        shutil.copytree(second.dir, original)
+        force(first, [second, third])
+        reached = write(first.start(), 3)
+        assert reached == revision + 200_000_003
+        run(BACKUP, "--config=/dev/null", environment={
+            "ETCDCTL_ENDPOINTS": first.client, "BACKUP_DIR": str(folder / "nightly"), "BACKUP_COPY_TO": str(folder / "copies")})
+        archive = Archive(BACKUP)
+        follower = archive.follow(first.client)
+        follower.wait_for_log("took a base")
+        follower.stop()
+        first.stop()
+        for trace in "BACKUP_DIR", "BACKUP_COPY_TO", "BACKUP_ARCHIVE", "folder":
+            shutil.rmtree(second.dir)
+            shutil.copytree(original, second.dir)
+            places = {"BACKUP_DIR": folder / "nightly", "BACKUP_COPY_TO": folder / "copies", "BACKUP_ARCHIVE": archive.place}
+            if trace == "folder":
+                shutil.copytree(first.dir + "/member", second.dir + "-old-1")
+            environment = {name: str(place) for name, place in places.items() if name == trace}
+            assert "revision %d from an earlier" % reached in force(second, [first, third], environment=environment), trace
+            assert 200_000_000 < write(second.start(), 1) - reached < 200_000_100
+            second.stop()
+
+
+def the_check_counts_disk_space():
+    with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
+        survivor, lost, _ = stopped_survivor(cluster)
+        with open(survivor.dir + "/member/large", "w") as sparse:  # a copy would fill its holes
+            sparse.truncate(shutil.disk_usage(survivor.dir).free + (10 << 30))
+        assert "MiB of disk space" in force(survivor, lost, "--check", status=1)
+
+
 def a_full_disk_changes_nothing():
     with Stopped(ETCD, 3) as cluster, cluster.logs_on_failure():
         survivor, lost, revision = stopped_survivor(cluster)
@@ -217,5 +253,6 @@ def the_archive_is_compared_without_a_leader():
 
 if __name__ == "__main__":
     leave(run_cases([a_takeover_happens_once, a_majority_that_runs_is_not_lost, an_interrupted_command_is_run_again,
-                     forcing_after_an_undo_copies_again, a_full_disk_changes_nothing, newest_names_a_member_or_refuses,
+                     forcing_after_an_undo_copies_again, a_second_survivor_passes_the_first, the_check_counts_disk_space,
+                     a_full_disk_changes_nothing, newest_names_a_member_or_refuses,
                      the_archive_is_compared_without_a_leader], only=ONLY, at_once=2))
