@@ -10,14 +10,27 @@ const struct flag defrag_flags[] = {
     {0},
 };
 
+/* The work has no time limit, but a member that is down must not hold up the others for ever. */
+static uint64_t timeout_ms_for(struct ctl *ctl, unsigned index)
+{
+    static const Etcdserverpb__StatusRequest message = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const struct client_request request = {.method = &client_maintenance_status,
+                                           .message = &message.base,
+                                           .timeout_ms = ctl_timeout_ms(ctl),
+                                           .endpoint = (int)index,
+                                           .arena = &ctl->arena};
+    bool is_limited = flag_given(&ctl->flags, "command-timeout") ||
+                      client_call_wait(ctl->client, &request).status == GRPC_DEADLINE_EXCEEDED;
+    return is_limited ? ctl_timeout_ms(ctl) : CLIENT_NO_TIMEOUT;
+}
+
 static bool defrag(struct ctl *ctl, unsigned index)
 {
     static const Etcdserverpb__DefragmentRequest message = ETCDSERVERPB__DEFRAGMENT_REQUEST__INIT;
     const struct client_request request = {
         .method = &client_maintenance_defragment,
         .message = &message.base,
-        .timeout_ms =
-            flag_given(&ctl->flags, "command-timeout") ? ctl_timeout_ms(ctl) : CLIENT_NO_TIMEOUT,
+        .timeout_ms = timeout_ms_for(ctl, index),
         .endpoint = (int)index,
     };
     const ProtobufCMessage *response = NULL;

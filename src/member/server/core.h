@@ -33,7 +33,7 @@ struct core_config {
     struct wal_log *log;
     struct storage_store *store;
     struct revlog *revlog;
-    const struct mvcc_store *mvcc;
+    struct mvcc_store *mvcc;
     struct front_inbox *const *fronts;
     unsigned front_count; /* the replica knows one more, for what members ask */
     /* Sends to members. Messages are borrowed for the call. */

@@ -4,6 +4,10 @@
 #include "base/metrics.h"
 #include "base/units.h"
 #include "mvcc/view.h"
+#include "mvcc/view_pin.h"
+
+#define FIRST_LOG_MS 2000
+#define LOG_EVERY_MS 60000
 
 static struct metric inflight = {.name = "etcd_disk_defrag_inflight",
                                  .help = "Whether the store is being defragmented.",
@@ -63,18 +67,43 @@ void defragment_cleaned(struct defragment *self, struct replica *replica,
     answer(self, replica, self->served_count, OK);
 }
 
+/* seq 0: no request waits for a sweep. */
+static void await_readers(struct defragment *self, struct mvcc_pins *pins, uint64_t seq,
+                          uint64_t now_ms)
+{
+    if (!seq && !self->log_ms)
+        return;
+    atomic_store_explicit(&pins->awaited_seq, seq, memory_order_relaxed);
+    self->log_ms = !seq ? 0 : self->log_ms ?: now_ms + FIRST_LOG_MS;
+    if (!seq || now_ms < self->log_ms)
+        return;
+    struct mvcc_reader readers[MVCC_PIN_READERS_MAX];
+    unsigned count = mvcc_pins_readers(pins, seq, readers);
+    self->log_ms = now_ms + (count ? LOG_EVERY_MS : FIRST_LOG_MS);
+    for (unsigned i = 0; i < count && i < MVCC_PIN_READERS_MAX; i++) {
+        char address[MVCC_READER_ADDRESS_BYTES];
+        LOGI("defragment waits for a slow reader", LOG_STR("call", readers[i].call),
+             LOG_STR("address", mvcc_reader_address(&readers[i], address)),
+             LOG_BYTES("user", bytes_of(readers[i].user, readers[i].user_len)));
+    }
+}
+
 void defragment_tick(struct defragment *self, const struct replica *replica,
-                     struct storage_store *store, const struct mvcc_store *mvcc, bool is_disk_full,
+                     struct storage_store *store, struct mvcc_store *mvcc, bool is_disk_full,
                      uint64_t now_ms)
 {
-    if (self->runs || !self->waiting_count)
+    if (!self->waiting_count && !self->log_ms)
         return;
     unsigned count = 0;
     while (count < self->waiting_count &&
            (replica_is_swept(replica) ||
             mvcc_store_marked_seq(mvcc) >= self->waiting[count].compact_seq))
         count++;
-    if (!count && (!is_disk_full || self->has_run_early))
+    await_readers(self, mvcc_store_pins(mvcc),
+                  count < self->waiting_count ? self->waiting[self->waiting_count - 1].compact_seq
+                                              : 0,
+                  now_ms);
+    if (self->runs || !self->waiting_count || (!count && (!is_disk_full || self->has_run_early)))
         return;
     self->has_run_early = !count;
     self->served_count = count;

@@ -4,8 +4,9 @@
  *
  *     asked ──those compactions are swept──> the store rewrites its files ──cleaned──> answered
  *
- * A sweep waits for slow readers, and for a sync. A full disk may never get to that sync, so there
- * the store first frees what it can.
+ * A sweep waits for slow readers, and for a sync. Of those readers, only stalled watches are given
+ * up, and the log names the others. A full disk may never get to that sync, so there the store
+ * first frees what it can.
  *
  * Thread: the core's. */
 #pragma once
@@ -26,6 +27,7 @@ struct defragment {
     bool runs;
     bool has_run_early; /* for a full disk, since a request last came */
     uint64_t begin_ms;
+    uint64_t log_ms; /* when to name the slow readers; 0: no request waits for a sweep */
     struct mvcc_space before;
 };
 
@@ -39,5 +41,5 @@ void defragment_cleaned(struct defragment *self, struct replica *replica,
 /* Begins a waiting defragmentation. Call it after each pass, once the store has been told how far
  * the sweep has come. */
 void defragment_tick(struct defragment *self, const struct replica *replica,
-                     struct storage_store *store, const struct mvcc_store *mvcc, bool is_disk_full,
+                     struct storage_store *store, struct mvcc_store *mvcc, bool is_disk_full,
                      uint64_t now_ms);

@@ -220,9 +220,9 @@ static uint64_t end_stale(struct watch_front *self, const struct replica_view *v
     return WHEEL_NEVER;
 }
 
-static void arm(struct watch_front *self, uint64_t leader_ms)
+static void arm(struct watch_front *self, const struct mvcc_view *view, uint64_t leader_ms)
 {
-    uint64_t due_ms = self->ran_ms + WATCH_HUB_IDLE_MS;
+    uint64_t due_ms = self->ran_ms + watch_hub_idle_ms(self->hub, view);
     io_loop_timer_at(self->front->config.loop, &self->timer,
                      leader_ms < due_ms ? leader_ms : due_ms);
 }
@@ -258,7 +258,8 @@ static bool run(void *ctx)
     uint64_t idle_ms = io_loop_now_ms(front->config.loop) - self->ran_ms;
     bool more = false;
     note_auth_change(self, &view->auth);
-    if (watch_hub_has_work(self->hub, view->mvcc) || idle_ms >= WATCH_HUB_IDLE_MS) {
+    if (watch_hub_has_work(self->hub, view->mvcc) ||
+        idle_ms >= watch_hub_idle_ms(self->hub, view->mvcc)) {
         more = run_hub(self, view->mvcc, begin_ns);
         if (watch_hub_fault(self->hub).code)
             lose_hub(self, watch_hub_fault(self->hub));
@@ -267,7 +268,7 @@ static bool run(void *ctx)
     more = run_busy(self) || more;
     (void)share_bytes(self);
     watch_metrics_count(self);
-    arm(self, view->leader_id ? stale_ms : watch_leader(self, view));
+    arm(self, view->mvcc, view->leader_id ? stale_ms : watch_leader(self, view));
     front_guard_leave(front);
     return more;
 }

@@ -21,6 +21,7 @@ void mvcc_pins_init(struct mvcc_pins *self)
     atomic_init(&self->count, 0);
     atomic_init(&self->free, 0);
     atomic_init(&self->wanted_seq, 0);
+    atomic_init(&self->awaited_seq, 0);
     for (unsigned i = 0; i < MVCC_PIN_BLOCKS; i++)
         atomic_init(&self->blocks[i], NULL);
 }

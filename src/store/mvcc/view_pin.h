@@ -42,6 +42,9 @@ struct mvcc_pins {
     atomic_uint count;
     _Atomic uint64_t free; /* how often it was changed << 32 | number of the first free slot */
     _Atomic uint64_t wanted_seq;
+    /* A defragmentation waits for the pins below it, so the hubs give up stalled watches. 0: none
+     * waits. The core sets it. */
+    _Atomic uint64_t awaited_seq;
     pthread_mutex_t names_lock;
     struct list names;
     _Atomic(struct mvcc_pin_slot *) blocks[MVCC_PIN_BLOCKS];

@@ -89,6 +89,7 @@ static void reap(struct watch_hub *self, unsigned *budget)
 void watch_stream_ready(struct watch_hub *hub, struct watch_stream *self)
 {
     self->blocked = false;
+    self->stalled_ms = 0;
     self->entered = 0;
     if (!watch_stream_has_waiting(self) || self->dead)
         return;

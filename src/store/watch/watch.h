@@ -87,6 +87,8 @@ struct watch_ops {
 /* How long missed changes are kept, despite compactions, for a client that does not read: as long
  * as a pin may be idle (view_pin.h). */
 #define WATCH_KEPT_MS MVCC_PIN_IDLE_MS_MAX
+/* The same while a defragmentation waits for them, counted from when the client last read. */
+#define WATCH_STALLED_MS 5000
 
 /* Keeps a delivery's events in the store until they have been read. It uses the hub's own pin,
  * because thousands of clients may wait for the same large value at once. Deliveries that begin
@@ -133,11 +135,13 @@ void watch_hub_limit_batches(struct watch_hub *self, size_t bytes);
 /* Does at most *budget small steps (read a change, match a range, make a delivery) and counts them
  * down; a thousand take about half a millisecond. Returns true if there is more to do with this
  * view. If changes cannot be read, the hub stops and watch_hub_fault says why.
- * While there are watchers, call it at least every WATCH_HUB_IDLE_MS, or the hub's pin may be
+ * While there are watchers, call it at least every watch_hub_idle_ms, or the hub's pin may be
  * broken as idle. */
 bool watch_hub_run(struct watch_hub *self, const struct mvcc_view *view, uint64_t now_ms,
                    unsigned *budget);
 #define WATCH_HUB_IDLE_MS 20000
+/* That, or less while the hub keeps a compaction waiting. */
+uint64_t watch_hub_idle_ms(const struct watch_hub *self, const struct mvcc_view *view);
 /* Whether watch_hub_run would have anything to do with this view. Cheap. */
 bool watch_hub_has_work(const struct watch_hub *self, const struct mvcc_view *view);
 /* OK, or why the hub has stopped. ERR_CORRUPT: stored bytes are damaged. ERR_AGAIN: the view is of

@@ -8,7 +8,7 @@
  *     keeps           from the first change of a response that is read as its client takes it
  *
  * One pin lies below all of them. The last two depend on a client, and are given up if the core
- * cancels slow readers. */
+ * cancels slow readers, or if they have stalled while a defragmentation waits for them. */
 #include "watch/watch_internal.h"
 
 #include "base/check.h"
@@ -94,6 +94,12 @@ bool watch_hub_holds(const struct watch_hub *self)
     return self->pin.slot != NULL;
 }
 
+uint64_t watch_hub_idle_ms(const struct watch_hub *self, const struct mvcc_view *view)
+{
+    bool is_in_way = self->pin.slot && self->pin.seq < view->compact_seq;
+    return is_in_way ? WATCH_STALLED_MS / 10 : WATCH_HUB_IDLE_MS;
+}
+
 /* ── Streams that take no more ──────────────────────────────────────────────────────────────── */
 
 void watch_hub_keep_for(struct watch_hub *self, struct watch_stream *stream)
@@ -121,8 +127,35 @@ void watch_hub_keep_less(struct watch_hub *self, struct watch_stream *stream, ui
     list_push(next, &stream->kept_node);
 }
 
+/* It stops at a response that is being read. That holds the pin anyway, and the later responses and
+ * the blocked stream of the same client only wait for it. */
+static void give_up_stalled(struct watch_hub *self, uint64_t awaited_seq)
+{
+    LIST_FOREACH_SAFE (node, after, &self->keeps) {
+        const struct watch_keep *keep = LIST_ENTRY(node, struct watch_keep, node);
+        if (keep->seq >= awaited_seq)
+            continue;
+        if (self->now_ms < keep->touched_ms + WATCH_STALLED_MS)
+            return;
+        list_remove(node);
+    }
+    LIST_FOREACH_SAFE (node, after, &self->kept) {
+        struct watch_stream *stream = LIST_ENTRY(node, struct watch_stream, kept_node);
+        if (stream->kept_seq >= awaited_seq)
+            return;
+        if (stream->blocked && !stream->stalled_ms)
+            stream->stalled_ms = self->now_ms;
+        if (stream->blocked && self->now_ms >= stream->stalled_ms + WATCH_STALLED_MS)
+            list_remove(node);
+    }
+}
+
 void watch_hub_keep_no_longer(struct watch_hub *self, const struct mvcc_view *view)
 {
+    uint64_t awaited_seq =
+        self->pins ? atomic_load_explicit(&self->pins->awaited_seq, memory_order_relaxed) : 0;
+    if (awaited_seq)
+        give_up_stalled(self, awaited_seq);
     LIST_FOREACH_SAFE (node, after, &self->keeps) {
         const struct watch_keep *keep = LIST_ENTRY(node, struct watch_keep, node);
         if (self->now_ms >= keep->touched_ms + WATCH_KEPT_MS || keep->seq < view->cancelled_seq)

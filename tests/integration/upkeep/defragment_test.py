@@ -5,6 +5,7 @@
 """
 import contextlib
 import errno
+import hashlib
 import os
 import pathlib
 import secrets
@@ -18,12 +19,13 @@ from harness.cluster import STEADY_LEADER, Cluster
 from harness.disks import hide_mounts, must
 from harness.faults import IS_SLOW, WRITE, Fault
 from harness.programs import etcdctl
-from harness.stalled import ALL_KEYS, RANGE, StalledCall
+from harness.stalled import ALL_KEYS, RANGE, WATCH, WATCH_ALL_KEYS, StalledCall
 from harness.verdict import leave, run_cases, skip_part
 from harness.waiting import PATIENCE_S, wait_for
 
 ETCD, ETCDCTL, LIBRARY = sys.argv[1], sys.argv[2], os.path.abspath(sys.argv[3])
 MIB = 1 << 20
+SNAPSHOT = "/etcdserverpb.Maintenance/Snapshot"
 RESULT = ".seg.tmp"  # what cleaning writes
 
 
@@ -98,7 +100,47 @@ def it_waits_for_a_reader_of_the_secret():
             client.compact(client.delete(b"secret/read").header.revision)
             assert error_of(defragment, client, timeout=3)[0] == "DEADLINE_EXCEEDED"
             second = pool.submit(defragment, client)
+            member.wait_for_log("defragment waits for a slow reader", '"call":"Range"', '"address":"127.0.0.1"')
         second.result()
+        assert not holders(member, secret)
+
+
+def it_gives_up_stalled_watches_and_no_other_reader():
+    with Cluster(ETCD) as cluster, cluster.logs_on_failure(), ThreadPoolExecutor(1) as pool:
+        member, = cluster.members
+        client = Client(member)
+        secret, _ = plant(client, [member])
+        with StalledCall(member, WATCH, WATCH_ALL_KEYS) as watch:
+            for _ in range(500):
+                client.put(b"busy", secret * 100)
+            with StalledCall(member, WATCH, WATCH_ALL_KEYS), StalledCall(member, SNAPSHOT, b"") as backup:
+                for _ in range(4):  # the second watch stalls within a large response
+                    client.put(b"busy", secret * 30_000)
+                client.compact(client.delete(b"busy").header.revision)
+                done = pool.submit(defragment, client)
+                member.wait_for_log("defragment waits for a slow reader", '"call":"Snapshot"')
+                wait_for(lambda: "Watch" not in (said := etcdctl(ETCDCTL, member, "du").stdout) and "Snapshot" in said,
+                         "only the backup is left")
+                assert not done.done()
+                backup.resume()
+                parts = [rpc.SnapshotResponse.FromString(part).blob for part in iter(backup.next_message, None)]
+                assert hashlib.sha256(b"".join(parts[:-1])).digest() == parts[-1]
+                done.result()
+            assert not holders(member, secret)
+            watch.resume()
+            assert any(rpc.WatchResponse.FromString(part).compact_revision for part in iter(watch.next_message, None))
+
+
+def a_member_without_a_leader_frees_its_disk_and_says_so():
+    with Cluster(ETCD, 3) as cluster, cluster.logs_on_failure():
+        member, *others = cluster.members
+        client = Client(member)
+        secret, revision = plant(client, [member])
+        client.compact(revision, physical=True)
+        for other in others:
+            other.kill()
+        done = etcdctl(ETCDCTL, member, "defrag", status=1)
+        assert "may lack the cluster's latest deletions" in done.stderr and "Finished" not in done.stdout, done
         assert not holders(member, secret)
 
 
@@ -166,6 +208,7 @@ def it_needs_space_for_one_file_and_fails_without():
 
 
 run_cases([a_deleted_secret_leaves_every_member, a_restart_before_it_changes_nothing, it_waits_for_a_reader_of_the_secret,
+           it_gives_up_stalled_watches_and_no_other_reader, a_member_without_a_leader_frees_its_disk_and_says_so,
            it_blocks_nobody_and_outlasts_its_caller, etcdctl_allows_it_more_than_the_usual_timeout,
            it_needs_space_for_one_file_and_fails_without], only=sys.argv[4:], at_once=3)
 leave(0)
