@@ -164,15 +164,17 @@ static void survey_versions(struct replica *self)
 
 /* The log of a cluster with an older version may hold a newer one from before a downgrade. A new
  * member of etcd would end at that entry, so it gets the state instead. So does every new member
- * if --max-learners was raised: it would admit learners that the others refused at the time. */
+ * if --max-learners was raised: it would admit learners that the others refused at the time. And
+ * so it does after a compaction, or a replaced member would store a removed secret again. */
 static void shield_new_members(struct replica *self)
 {
     const struct cluster_version ours = {ETCD_VERSION_MAJOR, ETCD_VERSION_MINOR};
     struct cluster_version version = state_members(self->state)->version;
     bool is_older = version.major && cluster_version_compare(version, ours) < 0;
     bool limit_was_raised = self->settings.learners.limit > 1;
-    raft_withhold_first_entry(self->raft,
-                              (is_older || limit_was_raised) && self->settings.release_log);
+    bool was_compacted = mvcc_store_view(state_store(self->state))->compact_revision > 0;
+    raft_withhold_first_entry(self->raft, (is_older || limit_was_raised || was_compacted) &&
+                                              self->settings.release_log);
 }
 
 /* The leader moves the cluster version to the lowest of all members', never above its bound. It
