@@ -162,14 +162,30 @@ static err prune_part(void *ctx, const struct archive_name *part)
     return is_dead ? delete_object(self, part) : OK;
 }
 
-static err prune(struct pruning *self, uint64_t last_keeper_id)
+static err find_work(struct pruning *self, uint64_t last_keeper_id)
 {
     TRY(archive_list(self->archive, self->timeline, ARCHIVE_BASE, &self->bases));
     choose_keeper(self);
-    if (!self->keeper)
-        return OK;
-    if (!self->has_work && self->keeper->id != last_keeper_id)
+    if (self->keeper && !self->has_work && self->keeper->id != last_keeper_id)
         TRY(walk_changes(self, 0, note_oldest_changes, self));
+    return OK;
+}
+
+err archive_prune_is_due(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms,
+                         uint64_t *keeper_id, bool *ret_is_due)
+{
+    struct pruning self = {archive, timeline, cutoff_ms};
+    err e = find_work(&self, *keeper_id);
+    *keeper_id = err_ok(e) && self.keeper && !self.has_work ? self.keeper->id : 0;
+    if (err_ok(e))
+        *ret_is_due = self.has_work;
+    archive_names_done(&self.bases);
+    return e;
+}
+
+static err prune(struct pruning *self, uint64_t last_keeper_id)
+{
+    TRY(find_work(self, last_keeper_id));
     if (!self->has_work)
         return OK;
     TRY(verify_keeper(self));

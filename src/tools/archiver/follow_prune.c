@@ -3,8 +3,10 @@
  *
  * A follower sets the retention only of the timeline that it writes. It prunes that timeline and
  * the earlier ones of its cluster, but none by less than its recorded retention. So a second
- * cluster cannot shorten the first one's backups, even if both have one ID. */
+ * cluster cannot shorten the first one's backups, even if both have one ID. A restore changes the
+ * ID, so it also prunes those that its cluster was restored from (archive/lineage.h). */
 #include "archive/claim.h"
+#include "archive/lineage.h"
 #include "archive/past.h"
 #include "archive/prune.h"
 #include "archive/root.h"
@@ -32,6 +34,7 @@ struct pruner {
     uint64_t longest_keep_ms;  /* that this process has seen recorded for that row's timeline */
     uint32_t highest_timeline; /* in the record, when this process came to that timeline */
     struct map keeper_ids;     /* timeline -> that of archive_prune, in place of a pointer */
+    struct map ancestors;      /* two timelines -> whether the later was restored from the other */
     struct archive_past past;
     bool has_seen_base; /* in the last run */
 };
@@ -124,14 +127,40 @@ static err complain(struct pruner *self, err e)
     return follow_complain_of_archive(&self->complaints, e, "cannot prune", &self->archive);
 }
 
-static void prune_timeline(struct pruner *self, uint32_t timeline, uint64_t cutoff_ms,
-                           uint64_t *deleted)
+/* The proof reads two bases, so it is sought only once, and only if there is something to delete.
+ */
+static err is_due_ancestor(struct pruner *self, uint32_t timeline, uint64_t cutoff_ms,
+                           uint64_t *keeper_id, bool *ret_is_due)
 {
-    uint64_t keeper_id = (uintptr_t)map_remove(&self->keeper_ids, timeline);
-    (void)complain(self, archive_prune(&self->archive, timeline, cutoff_ms, &self->follow->stopping,
-                                       &keeper_id, deleted));
+    static bool answers[] = {false, true}; /* the map holds pointers */
+    uint64_t pair = (uint64_t)self->mark.timeline << 32 | timeline;
+    const bool *known = map_get(&self->ancestors, pair);
+    *ret_is_due = known && *known;
+    if (known)
+        return OK;
+    TRY(archive_prune_is_due(&self->archive, timeline, cutoff_ms, keeper_id, ret_is_due));
+    if (!*ret_is_due)
+        return OK;
+    TRY(archive_lineage_check(&self->archive, timeline, self->mark.timeline,
+                              &self->follow->stopping, ret_is_due));
+    (void)map_put(&self->ancestors, pair, &answers[*ret_is_due]);
+    return OK;
+}
+
+static void prune_timeline(struct pruner *self, const struct archive_root_row *row,
+                           uint64_t cutoff_ms, uint64_t *deleted)
+{
+    uint64_t keeper_id = (uintptr_t)map_remove(&self->keeper_ids, row->timeline);
+    bool is_due = true;
+    err e = is_own(self, row)
+                ? OK
+                : is_due_ancestor(self, row->timeline, cutoff_ms, &keeper_id, &is_due);
+    if (err_ok(e) && is_due)
+        e = archive_prune(&self->archive, row->timeline, cutoff_ms, &self->follow->stopping,
+                          &keeper_id, deleted);
+    (void)complain(self, e);
     if (keeper_id)
-        (void)map_put(&self->keeper_ids, timeline, (void *)(uintptr_t)keeper_id);
+        (void)map_put(&self->keeper_ids, row->timeline, (void *)(uintptr_t)keeper_id);
 }
 
 static err publish_reach(struct pruner *self)
@@ -166,8 +195,12 @@ static err prune(struct pruner *self)
     for (const struct archive_root_row *row = rows; row < end; row++) {
         uint64_t cutoff_ms = archive_prune_cutoff_ms(
             &bases, archive_now_ms(), MAX(keep_ms, row->keep_ms), settings->base_interval_ms);
-        if (is_own(self, row) && cutoff_ms)
-            prune_timeline(self, row->timeline, cutoff_ms, &deleted);
+        /* The proof needs a base of this timeline, and the last one listed is one if there is any.
+         */
+        if (cutoff_ms &&
+            (is_own(self, row) || (row->timeline < self->mark.timeline &&
+                                   bases.items[bases.count - 1].timeline == self->mark.timeline)))
+            prune_timeline(self, row, cutoff_ms, &deleted);
     }
     if (deleted)
         LOGI("pruned the archive", LOG_UINT("objects", deleted));
@@ -222,6 +255,7 @@ void *follow_pruner_main(void *follow)
     }
     archive_past_done(&self.past);
     map_done(&self.keeper_ids);
+    map_done(&self.ancestors);
     archive_root_done(&self.root);
     archive_done(&self.archive);
     return NULL;
