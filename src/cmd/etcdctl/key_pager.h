@@ -1,15 +1,16 @@
 /* Reads a range of keys in pages of bounded size.
+ * Functions that return int return an exit code, and have said their error.
  * Thread: that of the ctl's loop.  Owns: its page. */
 #pragma once
 
+#include "etcdctl/key_action.h"
 #include "etcdserverpb.pb-c.h"
 #include "tool/ctl.h"
 
 struct key_pager {
     struct ctl *ctl;
     Etcdserverpb__RangeRequest request;
-    const char *if_compacted; /* follows the error if the revision has been compacted */
-    struct arena arena;       /* of the page */
+    struct arena arena; /* of the page */
     const Etcdserverpb__RangeResponse *page;
     size_t at; /* in the page, for key_pager_peek */
 };
@@ -18,10 +19,12 @@ struct key_pager {
 void key_pager_init(struct key_pager *self, struct ctl *ctl, ProtobufCBinaryData key,
                     ProtobufCBinaryData range_end, int64_t revision);
 void key_pager_done(struct key_pager *self);
-bool key_pager_has_more(const struct key_pager *self);
-/* Replaces the page by the next one. Returns an exit code, and has said its error. */
-int key_pager_read(struct key_pager *self);
-/* The key at `at`, from the next page if need be; NULL at the end. Returns as key_pager_read. */
+/* The key at `at`, from the next page if need be; NULL at the end. */
 int key_pager_peek(struct key_pager *self, const Mvccpb__KeyValue **ret_kv);
-/* The first key that sorts after this one, in the ctl's arena. */
-ProtobufCBinaryData key_after(struct ctl *ctl, struct bytes key);
+/* Passes the keys before this one, and takes it if it exists. *ret_state lives as the page does. */
+int key_pager_take(struct key_pager *self, struct bytes key, struct key_state *ret_state);
+
+struct key_state key_state_of(const Mvccpb__KeyValue *kv);
+/* Reads a key at a revision. *ret_present is the cluster's revision, or 0 if that one is compacted.
+ */
+int key_probe(struct ctl *ctl, ProtobufCBinaryData key, int64_t revision, int64_t *ret_present);

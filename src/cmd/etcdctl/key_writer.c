@@ -6,6 +6,7 @@
 
 #include "base/units.h"
 #include "etcdserverpb.pb-c.h"
+#include "tool/command.h"
 #include "wire/binary.h"
 
 #define BATCH_KEYS_MAX  127 /* the default of --max-txn-ops, less one for the nested operation */
@@ -34,14 +35,15 @@ static int ask_lease(struct key_writer *self, int64_t lease, bool *ret_has_ended
     return CTL_OK;
 }
 
-int key_writer_decide(struct key_writer *self, struct key_case *key, enum key_action *ret_action)
+int key_writer_decide(struct key_writer *self, const struct key_rule *rule, struct key_case *key,
+                      enum key_action *ret_action)
 {
     key->target_lease_ended = true;
-    int code = key_action_of(key) == KEY_LEASE_ENDED
-                   ? ask_lease(self, key->target.lease, &key->target_lease_ended)
-                   : CTL_OK;
-    if (!code)
-        *ret_action = key_action_of(key);
+    *ret_action = key_action_of(rule, key);
+    if (*ret_action != KEY_LEASE_ENDED)
+        return CTL_OK;
+    int code = ask_lease(self, key->target.lease, &key->target_lease_ended);
+    *ret_action = key_action_of(rule, key);
     return code;
 }
 
@@ -98,9 +100,10 @@ static void guarded_write_init(struct guarded_write *self, struct key_edit *key)
     self->txn_op.request_txn = &self->txn;
 }
 
-static bool is_pending(const struct key_edit *edit)
+static bool is_pending(const struct key_writer *writer, const struct key_edit *edit)
 {
-    return key_action_writes(edit->action) && !edit->is_written;
+    return !edit->written_at &&
+           (edit->action == KEY_DELETE || (key_action_puts(edit->action) && !writer->is_full));
 }
 
 /* Takes pending edits from `first` on, and returns where the next batch begins. */
@@ -111,7 +114,7 @@ static struct key_edit *batch_fill(struct batch *self, const struct key_writer *
     arena_reset(&self->arena);
     self->count = self->bytes = 0;
     for (; edit < end && self->count < writer->batch_keys_max; edit++) {
-        if (!is_pending(edit))
+        if (!is_pending(writer, edit))
             continue;
         size_t bytes = PUT_BYTES + 2 * edit->key.len + edit->value.len;
         if (self->count && self->bytes + bytes > writer->batch_bytes_max)
@@ -151,9 +154,12 @@ static void batch_send(struct batch *self, struct ctl *ctl)
     (void)client_call_start(ctl->client, &request);
 }
 
-static int batch_record(struct batch *self)
+static int batch_record(struct batch *self, struct key_writer *writer)
 {
+    bool has_written = false;
     const Etcdserverpb__TxnResponse *response = (const void *)self->result.response;
+    if (!response->header || response->header->revision <= 0)
+        return ctl_fail(CTL_ERROR, "the answer to a transaction has no revision");
     for (size_t i = 0; i < self->count; i++) {
         const Etcdserverpb__TxnResponse *own = response;
         if (self->count > 1) {
@@ -162,10 +168,12 @@ static int batch_record(struct batch *self)
                 return ctl_fail(CTL_ERROR, "the answer does not fit the transaction");
             own = response->responses[i]->response_txn;
         }
-        self->writes[i].key->is_written = own->succeeded;
+        self->writes[i].key->written_at = own->succeeded ? response->header->revision : 0;
         if (!own->succeeded)
             self->writes[i].key->action = KEY_CHANGED;
+        has_written |= own->succeeded;
     }
+    writer->revision_count += has_written;
     return CTL_OK;
 }
 
@@ -209,7 +217,12 @@ static int batch_adapt(struct batch *self, struct key_writer *writer)
 {
     struct ctl *ctl = writer->ctl;
     const struct client_result *result = &self->result;
-    if (self->count > 1 && says(result, ERR_TOO_MANY_OPS)) {
+    bool has_put = false;
+    for (size_t i = 0; i < self->count; i++)
+        has_put |= key_action_puts(self->writes[i].key->action);
+    if (has_put && says(result, ERR_NO_SPACE)) {
+        writer->is_full = true;
+    } else if (self->count > 1 && says(result, ERR_TOO_MANY_OPS)) {
         lower(&writer->batch_keys_max, self->count / 2);
     } else if (self->count > 1 && is_too_large(result)) {
         lower(&writer->batch_bytes_max, self->bytes / 2);
@@ -242,7 +255,7 @@ static int write_round(struct key_writer *self, struct key_edit *first, const st
             io_loop_run_once(self->ctl->loop, MS_PER_S);
     int code = CTL_OK;
     for (size_t i = 0; i < count && !code; i++)
-        code = batches[i].result.status == GRPC_OK ? batch_record(&batches[i]) : CTL_OK;
+        code = batches[i].result.status == GRPC_OK ? batch_record(&batches[i], self) : CTL_OK;
     for (size_t i = 0; i < count && !code; i++)
         if (batches[i].result.status != GRPC_OK)
             code = batch_adapt(&batches[i], self);
@@ -253,7 +266,7 @@ int key_writer_write(struct key_writer *self, struct key_edit *edits, size_t cou
 {
     int code = CTL_OK;
     for (size_t first = 0; first < count && !code;) {
-        if (is_pending(&edits[first]))
+        if (is_pending(self, &edits[first]))
             code = write_round(self, edits + first, edits + count);
         else
             first++;
@@ -261,21 +274,31 @@ int key_writer_write(struct key_writer *self, struct key_edit *edits, size_t cou
     return code;
 }
 
-/* The permissions of both branches are checked, and without a condition the second never runs. */
-int key_writer_check_permission(struct key_writer *self, ProtobufCBinaryData key,
-                                ProtobufCBinaryData range_end)
+/* Permissions and the quota are checked for both branches, and without a condition the second never
+ * runs. */
+int key_writer_check(struct key_writer *self, ProtobufCBinaryData key,
+                     ProtobufCBinaryData range_end)
 {
-    Etcdserverpb__DeleteRangeRequest deletion = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
-    Etcdserverpb__RequestOp op = ETCDSERVERPB__REQUEST_OP__INIT, *ops[] = {&op};
-    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
-    const ProtobufCMessage *response;
-    deletion.key = key;
-    deletion.range_end = range_end;
-    op.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
-    op.request_delete_range = &deletion;
-    txn.n_failure = 1;
-    txn.failure = ops;
-    return ctl_call(self->ctl, &client_kv_txn, &txn.base, &response);
+    struct batch *batch = self->batches;
+    struct guarded_write *write = batch->writes;
+    struct key_edit edits[] = {{bytes_of_field(key), .action = KEY_DELETE},
+                               {bytes_of_field(key), .action = KEY_CREATE}};
+    int code = CTL_OK;
+    io_loop_refresh(self->ctl->loop);
+    for (struct key_edit *edit = edits; edit < edits + COUNT(edits) && !code; edit++) {
+        if (!is_pending(self, edit))
+            break;
+        (void)batch_fill(batch, self, edit, edit + 1);
+        write->deletion.range_end = range_end;
+        write->txn.n_compare = write->txn.n_success = 0;
+        write->txn.n_failure = 1;
+        write->txn.failure = write->ops;
+        batch_send(batch, self->ctl);
+        while (!batch->is_answered)
+            io_loop_run_once(self->ctl->loop, MS_PER_S);
+        code = batch->result.status == GRPC_OK ? CTL_OK : batch_adapt(batch, self);
+    }
+    return code;
 }
 
 void key_writer_init(struct key_writer *self, struct ctl *ctl)

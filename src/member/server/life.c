@@ -1,10 +1,12 @@
 #include "server/life.h"
 
+#include "api/inspect.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/seed.h"
 #include "datadir/damage.h"
+#include "datadir/force_jump.h"
 #include "datadir/remedy.h"
 #include "server/assembly.h"
 #include "server/event_log.h"
@@ -238,6 +240,9 @@ err life_assemble(struct life *self, const char **ret_reason)
 {
     io_loop_refresh(self->config.loop); /* opening a store may take long */
     self->pins = mvcc_store_pins(self->boot.store.mvcc);
+    struct force_jump jump;
+    if (force_jump_recall(&self->boot, self->config.fs, &jump))
+        inspect_note_jump(jump.from, jump.to);
     *ret_reason =
         arena_printf(&self->boot.arena,
                      "the log in %s and the store in %s contradict each other; " REMEDY_REPLACE,

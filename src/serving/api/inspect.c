@@ -6,6 +6,14 @@
 #include "coraclepb.pb-c.h"
 #include "state/v2_tree.h"
 
+static _Atomic int64_t jump_from, jump_to;
+
+void inspect_note_jump(int64_t from, int64_t to)
+{
+    jump_from = from;
+    jump_to = to;
+}
+
 static void inspect_history(struct request *request, const ProtobufCMessage *message)
 {
     const struct replica_view *view = front_view(request->front);
@@ -16,6 +24,10 @@ static void inspect_history(struct request *request, const ProtobufCMessage *mes
     response.id = view->history_id;
     response.hides_v2_keys = request->access.caller.is_fenced;
     response.has_v2_store = v2_tree_has_nodes(view->mvcc);
+    if (view->mvcc->revision >= jump_to) { /* or else that start was interrupted, and given up */
+        response.shared_revision = jump_from;
+        response.resumed_revision = jump_to;
+    }
     request_answer_message(request, &response.base);
 }
 

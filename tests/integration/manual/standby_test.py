@@ -246,7 +246,7 @@ class Play:
         if second_standby:
             second_standby.sh("systemctl start --no-block etcd")
         began = time.monotonic()
-        self.shared_revision = int(re.search(r"shares with the old cluster is (\d+)", reader.run(make_cluster)[0])[1])
+        reader.run(make_cluster)
         enter(admin, "ETCDCTL_ENDPOINTS=https://192.168.1.11:2379 " + AS_APP + "put /app/config green", "OK\n")
         print("first write after %.1f s" % (time.monotonic() - began), flush=True)
         self.takeover_does_nothing("only voter already")
@@ -275,7 +275,6 @@ class Play:
         save, compare = blocks(PAGE, "Recover the lost writes")
         ends = [[int(number) for number in re.search(r"term (\d+), entry (\d+)", said).groups()] for said in reader.run(save)]
         copy(reader.members[ends.index(max(ends))], "/root/copy.db", admin)
-        enter(admin, "REV=%d" % self.shared_revision)
         said, = reader.run(compare)
         assert set(re.findall(r'(?m)^create +"(.*)"', said)) & set(self.writer.acknowledged) == lost
         enter(admin, re.search(r"  (etcdctl .*)", said)[1] + " && rm copy.db")

@@ -309,16 +309,15 @@ def add_standby(scene):
 
 
 def make_cluster_of_standby(scene):
-    """The runbook's command, which an operator runs again if it was interrupted. Returns the shared revision."""
+    """The runbook's command, which an operator runs again if it was interrupted."""
     site, standby = scene.site, scene.host
     command = [site.program("etcd"), "force", "--without=" + ",".join(host.name for host in standby.others), "--",
                *standby.args()[1:]]
     if scene.is_interrupted:
         site.faults.strike("renameat", KILLS_BEFORE, spare=scene.rng.randrange(5))
         run(*command, environment=site.faults.environment, status=-signal.SIGKILL)
-    said = run(*command, environment=site.clock.environment).stdout
+    run(*command, environment=site.clock.environment)
     start(scene, standby)
-    return re.search(r"shares with the old cluster is (\d+)", said)[1]
 
 
 def take_over(scene):
@@ -336,10 +335,10 @@ def take_over(scene):
     site.stop_writer()
     revision = int(standby.others[0].header()["revision"])
     folders = [host.set_aside(crashes=True) for host in standby.others]
-    shared = make_cluster_of_standby(scene)
+    make_cluster_of_standby(scene)
     scene.ledger.go_back(site.acknowledged)
     assert int(standby.header()["revision"]) > revision and key not in standby.contents().keys
-    revert = ["etcdctl", "revert", "/live/", "--prefix", "--from", salvage_newest(folders), "--shared", shared]
+    revert = ["etcdctl", "revert", "/live/", "--prefix", "--from", salvage_newest(folders), "--lost-writes"]
     site.run(*revert, "--seen", json.loads(site.run(*revert, "-w", "json"))["seen"], "--apply")
     site.start_writer()
     regrow(scene)
