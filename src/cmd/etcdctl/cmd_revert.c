@@ -20,7 +20,7 @@ const struct flag revert_flags[] = {
     BOOL_FLAG(O, lost_writes, "lost-writes",
               "take only the snapshot's changes that the cluster has missed before it was forced"),
     INT_FLAG(O, shared, "shared", "0",
-             "the same, if no member knows it: the last revision that the two share"),
+             "as --lost-writes, with the last revision that snapshot and cluster share"),
     BOOL_FLAG(O, leased, "leased", "also write and delete keys with a live lease, such as locks"),
     BOOL_FLAG(O, unknown, "unknown",
               "also write keys of which no history tells who wrote them last"),
