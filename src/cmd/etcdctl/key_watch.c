@@ -136,6 +136,11 @@ int key_watch_reach(struct key_watch *self, int64_t revision)
         code = key_probe(self->ctl, self->key, from, &present);
     if (!present || self->mute)
         self->missed = self->mute ? revision : from + 1;
+    /* If it wants those values, Coracle cancels it instead, and names the next revision. */
+    if (!code && self->with_previous && !self->mute && self->missed == from + 2) {
+        code = key_probe(self->ctl, self->key, from + 1, &present);
+        self->missed -= present != 0;
+    }
     return code;
 }
 

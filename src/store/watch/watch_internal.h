@@ -81,11 +81,12 @@ struct watch_stream {
     uint64_t kept_since_ms;
     uint64_t kept_seq;
     int64_t kept_revision;
-    bool blocked;       /* takes no more */
-    bool crowded;       /* was full, and watchers still wait: live ones must queue behind them */
-    bool fell_cold;     /* a live watcher became cold, and not all are live again */
-    bool owes_progress; /* once they are */
-    bool dead;          /* freed by its owner */
+    uint64_t stalled_ms; /* blocked at least since then; 0: not seen so */
+    bool blocked;        /* takes no more */
+    bool crowded;        /* was full, and watchers still wait: live ones must queue behind them */
+    bool fell_cold;      /* a live watcher became cold, and not all are live again */
+    bool owes_progress;  /* once they are */
+    bool dead;           /* freed by its owner */
 };
 
 static inline bool watch_stream_has_waiting(const struct watch_stream *self)

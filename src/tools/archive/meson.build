@@ -13,6 +13,7 @@ archive_src = files(
   'health.c',
   'image.c',
   'image_write.c',
+  'lineage.c',
   'merge.c',
   'moment.c',
   'name.c',
