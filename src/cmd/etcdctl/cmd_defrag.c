@@ -19,9 +19,10 @@ static uint64_t timeout_ms_for(struct ctl *ctl, unsigned index)
                                            .timeout_ms = ctl_timeout_ms(ctl),
                                            .endpoint = (int)index,
                                            .arena = &ctl->arena};
-    bool is_limited = flag_given(&ctl->flags, "command-timeout") ||
-                      client_call_wait(ctl->client, &request).status == GRPC_DEADLINE_EXCEEDED;
-    return is_limited ? ctl_timeout_ms(ctl) : CLIENT_NO_TIMEOUT;
+    uint64_t timeout_ms = ctl_long_timeout_ms(ctl);
+    bool is_down = timeout_ms == CLIENT_NO_TIMEOUT &&
+                   client_call_wait(ctl->client, &request).status == GRPC_DEADLINE_EXCEEDED;
+    return is_down ? ctl_timeout_ms(ctl) : timeout_ms;
 }
 
 static bool defrag(struct ctl *ctl, unsigned index)

@@ -180,6 +180,7 @@ def wrong_settings_of_the_backup():
             for name, value in wrong for words in (["nightly"], ["--check"])]
         calls += [lambda: quietly(BACKUP, "list", "s3://bucket/path", environment={
             **usual, "AWS_ENDPOINT_URL": "ftp://KEY:%s@%s" % (CLOUD, NOBODY)})]
+        calls += [lambda: quietly(BACKUP, "list", folder, environment={"BACKUP_KEY_FILE": KEY})]
         return all_of(calls)
 
 
