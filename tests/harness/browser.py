@@ -23,8 +23,7 @@ except ImportError:
     skip("Python's selenium is not installed")
 
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync", "--no-proxy-server",
-         "--disable-background-networking", "--disable-component-update", "--disable-dev-shm-usage", "--hide-scrollbars",
-         "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+         "--disable-background-networking", "--disable-component-update", "--disable-dev-shm-usage", "--hide-scrollbars"]
 PATIENCE_S = 90
 
 
@@ -41,13 +40,15 @@ def open_firefox_page():
 
 
 @contextlib.contextmanager
-def open_page(trusted_pem=None):
+def open_page(trusted_pem=None, alias=None):
+    """`alias` is one more name of 127.0.0.1."""
     need("chromium", "chromedriver")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile:
         options = webdriver.ChromeOptions()
         options.binary_location = shutil.which("chromium")
         for flag in FLAGS + [f"--user-data-dir={profile}"] + ["--no-sandbox"] * (os.geteuid() == 0):
             options.add_argument(flag)
+        options.add_argument("--host-resolver-rules=" + f"MAP {alias} 127.0.0.1, " * bool(alias) + "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1")
         if trusted_pem:
             options.add_argument("--ignore-certificate-errors-spki-list=" + fingerprint(trusted_pem))
         driver = webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)

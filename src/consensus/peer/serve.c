@@ -221,11 +221,19 @@ static bool answered_at_head(struct bytes path)
            bytes_has_prefix(path, BYTES_LIT("/raft/stream/"));
 }
 
+/* No member sends this header, and no web page has any business here. */
+static bool is_from_web_page(const struct http_exchange *exchange)
+{
+    return http_exchange_header(exchange, "origin").data != NULL;
+}
+
 static void http_begin(void *ctx, struct http_exchange *exchange)
 {
     struct peers *self = peers_of(ctx);
     struct bytes path = path_of(exchange);
-    if (bytes_equal(path, BYTES_LIT("/raft")))
+    if (is_from_web_page(exchange))
+        http_response(exchange, 403, TEXT_PLAIN, BYTES_LIT("the peer port serves no web page\n"));
+    else if (bytes_equal(path, BYTES_LIT("/raft")))
         post_begin(self, exchange);
     else if (take_prefix(&path, "/raft/stream/"))
         stream_begin(self, exchange, path);
@@ -248,7 +256,7 @@ static void http_request(void *ctx, struct http_exchange *exchange, struct bytes
 {
     struct peers *self = peers_of(ctx);
     struct bytes path = path_of(exchange);
-    if (answered_at_head(path))
+    if (answered_at_head(path) || is_from_web_page(exchange))
         return;
     if (bytes_equal(path, BYTES_LIT("/raft/probing")))
         serve_probe(self, exchange);

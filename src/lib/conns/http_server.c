@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "conns/client_conns.h"
+#include "conns/web_guard.h"
 
 #include <stdlib.h>
 
@@ -29,7 +30,8 @@ static const struct http_server_config *config_of(const struct client_conn *conn
 
 static void on_request(void *conn, struct http_exchange *exchange, struct bytes body)
 {
-    config_of(conn)->request(config_of(conn)->ctx, exchange, body);
+    if (!web_guard_refuse(exchange, &((struct client_conn *)conn)->socket))
+        config_of(conn)->request(config_of(conn)->ctx, exchange, body);
 }
 
 static void on_half_closed(void *conn, struct http_exchange *exchange)

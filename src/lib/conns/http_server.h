@@ -1,4 +1,5 @@
-/* A small server of plain HTTP for a tool: one listener, few connections, short requests.
+/* A small server of plain HTTP for a tool: one listener, few connections, short requests. It
+ * refuses foreign web pages (web_guard.h).
  * Thread: the loop's.  Owns: its listener and connections. */
 #pragma once
 
@@ -13,7 +14,7 @@ struct http_server_config {
     struct io_address address; /* port 0: any */
     /* May answer later. If the client shuts its end down before that, the exchange is aborted. */
     void (*request)(void *ctx, struct http_exchange *exchange, struct bytes body);
-    /* The exchange's last event; may be NULL. */
+    /* The exchange's last event, also if it was refused; may be NULL. */
     void (*closed)(struct http_exchange *exchange);
     void *ctx;
 };

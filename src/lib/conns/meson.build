@@ -10,6 +10,7 @@ conns_src = files(
   'large_messages.c',
   'profile_page.c',
   'slow_clients.c',
+  'web_guard.c',
 )
 conns_lib = static_library('conns', conns_src, dependencies: conns_deps + [conns_inc])
 conns_dep = declare_dependency(link_with: conns_lib, dependencies: conns_deps + [conns_inc])

@@ -102,6 +102,13 @@ bool io_address_is_wildcard(const struct io_address *self)
     return ip.len && memcmp(ip.data, &in6addr_any, ip.len) == 0;
 }
 
+bool io_address_is_loopback(const struct io_address *self)
+{
+    struct bytes ip = io_address_ip(self);
+    return ip.len == 4 ? ip.data[0] == IN_LOOPBACKNET
+                       : bytes_equal(ip, bytes_of(&in6addr_loopback, 16));
+}
+
 void io_address_unmap(struct io_address *self)
 {
     struct bytes ip = io_address_ip(self);

@@ -27,6 +27,8 @@ uint16_t io_address_port(const struct io_address *self);
 struct bytes io_address_ip(const struct io_address *self);
 /* 0.0.0.0 or ::. */
 bool io_address_is_wildcard(const struct io_address *self);
+/* 127.0.0.0/8 or ::1. */
+bool io_address_is_loopback(const struct io_address *self);
 /* Makes an IPv4 address of ::ffff:a.b.c.d, which is how a socket for both families reports one. */
 void io_address_unmap(struct io_address *self);
 /* Whether this host can make IPv6 sockets. */

@@ -64,6 +64,25 @@ static const char **list_of(const struct str_list *list)
     return copy;
 }
 
+/* The names in the member's URLs and in --host-whitelist. There, "*" names nobody. */
+static const char **own_hosts_of(const struct config *config)
+{
+    const struct url_list *lists[] = {
+        &config->advertise_client_urls,   &config->listen_client_urls,
+        &config->listen_client_http_urls, &config->listen_metrics_urls,
+        &config->advertise_peer_urls,     NULL};
+    const char **hosts = list_of(&config->host_whitelist);
+    size_t count = config->host_whitelist.count;
+    for (const struct url_list **list = lists; *list; list++) {
+        hosts = reallocarray(hosts, count + (*list)->count + 1, sizeof(hosts[0]));
+        CHECK(hosts);
+        for (size_t i = 0; i < (*list)->count; i++)
+            hosts[count++] = (*list)->items[i].host;
+    }
+    hosts[count] = NULL;
+    return hosts;
+}
+
 /* As in etcd, the default is ten minutes and the minimum is 100 ms. */
 static uint64_t watch_progress_ms(const struct config *config)
 {
@@ -127,7 +146,8 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .trace_operation = tracing_begin_operation,
         .gateway = config->enable_gateway,
         .cors = self->cors,
-        .host_whitelist = self->hosts};
+        .host_whitelist = self->hosts,
+        .own_hosts = self->own_hosts};
     TRY(front_new(&front, &self->items[index]));
     self->inboxes[index] = front_inbox(self->items[index]);
     return OK;
@@ -140,6 +160,7 @@ err fronts_open(struct fronts *self, const struct fronts_config *config)
     TRY(io_workers_new(READERS, &self->readers));
     self->cors = list_of(&config->config->cors);
     self->hosts = list_of(&config->config->host_whitelist);
+    self->own_hosts = own_hosts_of(config->config);
     for (unsigned i = 0; i < self->count; i++)
         TRY(make_front(self, config, i));
     return OK;
@@ -319,4 +340,5 @@ void fronts_loops_free(struct fronts *self)
     trace_export_free(self->traces);
     free(self->cors);
     free(self->hosts);
+    free(self->own_hosts);
 }

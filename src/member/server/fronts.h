@@ -31,7 +31,7 @@ struct fronts {
     bool stopped;
     struct io_workers *readers;  /* fetch cold values for all fronts */
     struct trace_export *traces; /* NULL: tracing is off */
-    const char **cors, **hosts;
+    const char **cors, **hosts, **own_hosts;
     struct bounds bounds;
     struct mvcc_range_room sort_room;
 };

@@ -89,6 +89,7 @@ struct front_config {
     bool gateway;
     const char *const *cors;           /* NULL-terminated; "*" allows all */
     const char *const *host_whitelist; /* the same */
+    const char *const *own_hosts;      /* web_policy's `hosts` */
 };
 
 /* The fields of front_config that a received snapshot replaces. */

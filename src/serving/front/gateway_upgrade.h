@@ -1,4 +1,4 @@
-/* Decides who may open a WebSocket at the gateway, and finds the token in its handshake.
+/* Opens a WebSocket at the gateway, and finds the token in its handshake.
  * Thread: the front's. */
 #pragma once
 

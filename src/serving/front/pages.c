@@ -1,6 +1,7 @@
 /* Routes an HTTP request to a registered page or to the JSON gateway. */
 #include "front/pages.h"
 
+#include "conns/web_guard.h"
 #include "front/front_internal.h"
 #include "front/gateway.h"
 #include "rpc/http_target.h"
@@ -42,30 +43,11 @@ static bool method_allowed(struct bytes method, const char *methods_allowed)
 
 static bool list_has(const char *const *list, struct bytes text)
 {
-    for (; *list; list++)
-        if (strcmp(*list, "*") == 0 || bytes_equal(bytes_str(*list), text))
-            return true;
-    return false;
+    return web_list_has(list, BYTES_LIT("*")) || web_list_has(list, text);
 }
 
-/* Without port and brackets. */
-static struct bytes host_name(struct bytes host)
+static void refuse_host(struct request *request, struct bytes host)
 {
-    if (host.len && host.data[0] == '[') {
-        const uint8_t *end = memchr(host.data, ']', host.len);
-        return end ? bytes_of(host.data + 1, (size_t)(end - host.data) - 1) : host;
-    }
-    const uint8_t *colon = host.len ? memrchr(host.data, ':', host.len) : NULL;
-    return colon ? bytes_of(host.data, (size_t)(colon - host.data)) : host;
-}
-
-static bool refuse_host(struct request *request)
-{
-    struct bytes host = host_name(http_exchange_host(request->exchange));
-    /* The list guards against DNS rebinding, which a certificate rules out by itself. */
-    if (tls_socket_is_secure(&request->conn->base.socket) ||
-        list_has(request->front->config.host_whitelist, host))
-        return false;
     struct buf body;
     buf_init(&body, 8192);
     err e = buf_printf(&body,
@@ -74,6 +56,29 @@ static bool refuse_host(struct request *request)
                        "listed there.\n",
                        host.len > 255 ? 255 : (int)host.len, (const char *)host.data);
     pages_answer_buf(request, 421, PAGE_TEXT_PLAIN, &body, e);
+}
+
+static bool refuse_stranger(struct request *request, const struct page *page)
+{
+    const struct front_config *config = &request->front->config;
+    const struct io_socket *socket = &request->conn->base.socket;
+    const struct web_policy policy = {config->cors, config->own_hosts};
+    const struct web_request web =
+        web_request_of(request->exchange, socket, page && page->for_browsers);
+    enum web_verdict verdict = web_guard_decide(&policy, &web);
+    struct bytes host = web_host_name(http_exchange_host(request->exchange));
+    /* The list guards against DNS rebinding, which a certificate rules out by itself. */
+    bool is_listed = tls_socket_is_secure(socket) || list_has(config->host_whitelist, host);
+    if (verdict == WEB_PASSES && is_listed)
+        return false;
+    if (verdict != WEB_PASSES)
+        audit_refusal(request, NULL, ERR_PERMISSION_DENIED);
+    if (verdict == WEB_FOREIGN_ORIGIN)
+        pages_answer(
+            request, 403, PAGE_TEXT_PLAIN,
+            BYTES_LIT("web pages of this origin may not call etcd; name it with --cors\n"));
+    else
+        refuse_host(request, host);
     return true;
 }
 
@@ -112,7 +117,7 @@ static void allow_origin(struct request *request)
     struct bytes origin = http_exchange_header(request->exchange, "origin");
     if (list_has(allowed, BYTES_LIT("*")))
         http_exchange_allow_origin(request->exchange, BYTES_LIT("*"));
-    else if (list_has(allowed, origin))
+    else if (origin.len && list_has(allowed, origin))
         http_exchange_allow_origin(request->exchange, origin);
 }
 
@@ -186,7 +191,8 @@ void pages_serve(struct request *request, struct bytes body)
                      BYTES_LIT("this port serves gRPC only; see --listen-client-http-urls\n"));
         return;
     }
-    if (refuse_host(request))
+    const struct page *page = page_find(request->path);
+    if (refuse_stranger(request, page))
         return;
     if (request->conn->kind != FRONT_METRICS)
         allow_origin(request);
@@ -200,7 +206,6 @@ void pages_serve(struct request *request, struct bytes body)
         return;
     }
     bool metrics_only = request->conn->kind == FRONT_METRICS;
-    const struct page *page = page_find(request->path);
     if (!page && redirect_to_clean_path(request))
         return;
     if (page && metrics_only && !page->on_metrics)

@@ -21,8 +21,8 @@ struct method {
     const char *gateway_alias; /* an older path that is also served */
     bool client_streams, server_streams;
     bool keeps; /* the handler uses the message's bytes after it has returned */
-    /* It changes the cluster but is not judged at apply, so it is judged after a read barrier.
-     * Otherwise a member that is behind would obey a root whose role has been revoked. */
+    /* It changes the cluster, and apply cannot check its caller, so it is judged after a read
+     * barrier. Otherwise a member that is behind would obey a root whose role has been revoked. */
     bool judged_fresh;
     /* The same, but too frequent and too harmless for a barrier of its own. It waits for one only
      * if authentication is disabled and there is no leader. */
@@ -62,6 +62,7 @@ struct page {
     bool for_v2;        /* with --enable-v2 anybody may GET it, because v2 clients have no tokens */
     bool needs_v2;      /* it exists only while pages_serve_v2 */
     bool judged_fresh;  /* as for a method; GET and HEAD count as reading calls */
+    bool for_browsers;  /* guarded against DNS rebinding also without an Origin (web_guard.h) */
     bool subtree;       /* also serves every path below path + "/" */
     bool on_metrics;    /* also served on --listen-metrics-urls */
 };

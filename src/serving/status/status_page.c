@@ -105,8 +105,8 @@ static const struct question *question_at(struct bytes path)
     return question;
 }
 
-/* A browser shows its certificate for any site that makes it ask, and --cors allows all sites by
- * default. The page's own GETs carry no Origin. */
+/* A browser shows its certificate for any site that makes it ask, also for one that --cors allows.
+ * The page's own GETs carry no Origin. */
 static bool is_from_another_site(const struct request *request)
 {
     struct bytes site = http_exchange_header(request->exchange, "sec-fetch-site");
@@ -175,21 +175,19 @@ static void serve_login(struct request *request, struct bytes body)
     pages_refuse_method(request, "POST");
 }
 
+#define STATUS_PAGE(...)                  \
+    {                                     \
+        .for_browsers = true, __VA_ARGS__ \
+    }
 static const struct page pages[] = {
-    {.path = "/status", .serve = serve_redirect, .allow = "GET", .rule = AUTH_RULE_OPEN},
-    {.path = "/status/", .serve = serve_index, .allow = "GET", .rule = AUTH_RULE_OPEN},
-    {.path = FILES_PATH,
-     .subtree = true,
-     .serve = serve_file,
-     .allow = "GET",
-     .rule = AUTH_RULE_OPEN},
-    {.path = "/status/login", .serve = serve_login, .rule = AUTH_RULE_OPEN},
-#define X(path_, part, method_path, needs_gateway) \
-    {.path = "/status/" path_,                     \
-     .serve = serve_question,                      \
-     .fail = status_reply_fail,                    \
-     .allow = "GET",                               \
-     .rule = AUTH_RULE_USER},
+    STATUS_PAGE(.path = "/status", .serve = serve_redirect, .allow = "GET", .rule = AUTH_RULE_OPEN),
+    STATUS_PAGE(.path = "/status/", .serve = serve_index, .allow = "GET", .rule = AUTH_RULE_OPEN),
+    STATUS_PAGE(.path = FILES_PATH, .subtree = true, .serve = serve_file, .allow = "GET",
+                .rule = AUTH_RULE_OPEN),
+    STATUS_PAGE(.path = "/status/login", .serve = serve_login, .rule = AUTH_RULE_OPEN),
+#define X(path_, part, method_path, needs_gateway)                                            \
+    STATUS_PAGE(.path = "/status/" path_, .serve = serve_question, .fail = status_reply_fail, \
+                .allow = "GET", .rule = AUTH_RULE_USER),
     QUESTIONS(X)
 #undef X
         {0},

@@ -228,7 +228,6 @@ static const struct {
     {3, CONFIG_COUNT, "etcdctl uses the v3 API by default", "Set ETCDCTL_API=2 in scripts for v2."},
     {3, CONFIG_enable_v2, "--enable-v2 is off by default, but this cluster keeps the v2 API",
      "Set it to true or false."},
-    {3, CONFIG_cors, "web pages of any origin may call the client port", "Name yours in --cors."},
     {4, CONFIG_log_format, "the log is JSON by default", "Adapt the programs that read it."},
     {4, CONFIG_pre_vote, "--pre-vote is on by default", ""},
     {5, CONFIG_snapshot_count, "--snapshot-count is 10000 by default, not 100000", ""},

@@ -15,8 +15,8 @@ KEY = '{"key":"YQ=="}'
 
 
 def browsers():
-    for flags, origin, allowed in (([], "http://a", "*"), (["--cors=http://a"], "http://a", "http://a"),
-                                   (["--cors=http://a"], "http://b", None)):
+    for flags, origin, allowed in (([], "http://a", None), (["--cors=*"], "http://a", "*"),
+                                   (["--cors=http://a"], "http://a", "http://a"), (["--cors=http://a"], "http://b", None)):
         with Cluster(ETCD, flags=flags) as cluster:
             for request in (("OPTIONS", "/v3/kv/put", None), ("POST", "/v3/kv/put", KEY), ("POST", "/v3/kv/put", "{"),
                             ("GET", "/health", None), ("GET", "/nothing", None)):

@@ -63,6 +63,9 @@ def strangers_get_nothing(dashboard, member):
             dashboard.ask(f"/{secret}/{dashboard.shown}/{path}", status=403)
     for headers in {"Host": "localhost.example"}, {"Sec-Fetch-Site": "cross-site"}, {"Sec-Fetch-Site": "same-site"}:
         dashboard.ask("data", headers, status=403)
+    for request in ("data", {"Origin": "http://site.example"}), ("login", {"Origin": "null"}, "POST", "{}"):
+        with dashboard.open(*request) as answer:
+            assert answer.status == 403 and b"another origin" in answer.read(), request
     dashboard.ask("data", {"Host": "localhost:1"})  # as through a tunnel
     dashboard.ask(f"/{dashboard.secret}/{member.client}/data", status=404)
     with socket.socket() as probe:

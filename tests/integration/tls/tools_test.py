@@ -107,8 +107,7 @@ def clients_of_others():
             answer = json.loads(output_of(*curl, "-d", '{"key":"AA==","range_end":"AA=="}'))
             assert len(answer["kvs"]) == 4 and answer["kvs"][0]["value"] == "dg=="
             has(output_of(*curl[:-1], "https://%s/metrics" % at), "etcd_server_version{", "process_open_fds")
-            has(output_of(*curl, "-i", "-X", "OPTIONS", "-H", "Origin: https://page.test").lower(),
-                "access-control-allow-origin")
+            has(output_of(*curl, "-i", "-X", "OPTIONS", "-H", "Origin: https://page.test"), " 403", "--cors")
 
 
 def own_authority():

@@ -210,7 +210,7 @@ def permissions(program):
     folder = make_certificates(sys.argv[2])
     as_root = {"ca_certs": folder + "/ca.crt", "certfile": folder + "/root.crt", "keyfile": folder + "/root.key",
                "ssl_version": ssl.PROTOCOL_TLS_CLIENT}
-    with Cluster(program, flags=["--bcrypt-cost=4", "--client-cert-auth"], tls=folder) as cluster:
+    with Cluster(program, flags=["--bcrypt-cost=4", "--client-cert-auth", "--cors=*"], tls=folder) as cluster:
         member, = cluster.members
         early = Socket(member, tls=as_root)
         root, token = enable_users(member)

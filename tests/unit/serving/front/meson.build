@@ -11,5 +11,7 @@ test('front-top-table', executable('front_top_table_test', 'top_table_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-refusal', executable('front_refusal_test', 'refusal_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
+test('front-web-guard', executable('front_web_guard_test', 'web_guard_test.c',
+  dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-turns', executable('front_turns_test', 'turns_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
