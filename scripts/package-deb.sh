@@ -19,8 +19,6 @@ build=${2:-}
 tree=$work/tree
 scripts/packages/stage.sh "$build" "$tree" /lib/systemd/system
 rm "$tree/usr/libexec/etcd-setup" "$tree/usr/share/coracle/etcd-219.service" # postinst does that job
-# preinst turns it on, and only for a new installation.
-sed -i 's/^ETCD_STRICT_GUARDS=/# A new installation has it on: see "systemctl cat etcd".\n#&/' "$tree/etc/etcd/etcd.conf"
 version=${3:-$version}
 depends='' server_depends=''
 if [ -n "$static" ]; then

@@ -11,7 +11,6 @@ x-settings: &settings
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
   ETCD_AUTO_COMPACTION_RETENTION: 1h
-  ETCD_STRICT_GUARDS: "true"
 
 services:
   etcd1:

@@ -15,7 +15,6 @@ PACKAGED_UNIT=/lib/systemd/system/etcd.service
 UNIT_ALIAS=/usr$PACKAGED_UNIT
 OWN_UNIT=/etc/systemd/system/etcd.service
 DROP_INS=/etc/systemd/system/etcd.service.d
-STRICT_DROP_IN=$DROP_INS/00-coracle-strict-guards.conf
 LINK_DROP_IN=$DROP_INS/00-coracle-linked-home.conf
 # Exists from our installation until etcd has the data again.
 STATE=/var/lib/coracle

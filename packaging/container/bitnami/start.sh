@@ -158,11 +158,12 @@ enable_authentication() { # the member's flags
     private=$(mktemp -d -p /dev/shm)
     trap 'kill ${!-} || :; wait; rm -r "$private"; exit 0' TERM INT
     (
-        unset ETCD_{LISTEN_{CLIENT,CLIENT_HTTP,METRICS}_URLS,LOG_LEVEL,{CERT,KEY,TRUSTED_CA}_FILE} "${!ETCD_CLIENT_@}"
+        unset ETCD_{LISTEN_{CLIENT,CLIENT_HTTP,METRICS}_URLS,LOG_LEVEL,STRICT_GUARDS,{CERT,KEY,TRUSTED_CA}_FILE} "${!ETCD_CLIENT_@}"
         # Scripts wait for the line "ready to serve client requests", which has the level info.
+        # The flags that guard the client ports are void here. The real start checks them.
         ETCD_ADVERTISE_CLIENT_URLS=${ETCD_ADVERTISE_CLIENT_URLS:-http://localhost:2379} \
             exec $bin/etcd "$@" --listen-client-urls="unix://$private/socket" --listen-client-http-urls= \
-            --listen-metrics-urls= --client-cert-auth=false --log-level=warn
+            --listen-metrics-urls= --client-cert-auth=false --strict-guards=false --log-level=warn
     ) &
     say "the client ports stay closed until authentication is on; a first start needs a quorum for that"
     until answer=$(ctl get x --consistency=s --command-timeout=2s); [[ $answer = *"user name is empty"* ]]; do

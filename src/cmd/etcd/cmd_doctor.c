@@ -116,6 +116,7 @@ static int examine(const struct host_options *how, const struct options *options
     if (stand_in) {
         host_paths_check(&host);
         stand_in_rehearse(stand_in);
+        host_check_root_password(&host);
         predecessor_compare(&host);
         if (options->preflight)
             divergence_check(&host);

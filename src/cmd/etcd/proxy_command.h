@@ -42,7 +42,7 @@ int proxy_command_main(const struct proxy_command *command, struct strings args)
 /* Always fails, with ERR_USAGE. */
 #define PROXY_REFUSE(self, ...) \
     ((self)->reason = arena_printf(&(self)->arena, __VA_ARGS__), ERR_USAGE)
-/* Logs that a guard has no effect. Fails: ERR_USAGE, with --strict-guards. */
+/* Logs that a guard has no effect. Fails: ERR_USAGE, unless --strict-guards=false. */
 MUST err proxy_process_idle_guard(struct proxy_process *self, const char *reason);
 /* HOST:PORT; an empty host stands for all addresses. */
 MUST err proxy_process_resolve(struct proxy_process *self, const char *host_port,

@@ -96,6 +96,9 @@ struct config {
         notices[CONFIG_NOTICES_MAX]; /* warnings, to be logged once a log is there */
     unsigned notice_count;
     struct idle_guards idle_guards; /* in a file or beside it; server/member_tls.h finds the rest */
+    /* A variable gives root a password: the reason why that is void while authentication is off.
+     * Only the data can tell whether it is. NULL: there is no such variable. */
+    const char *root_password_reason;
     struct arena arena;
 };
 

@@ -438,7 +438,7 @@ static err take_other(struct reader *self, const struct other_pair *pair)
         return report_guard(
             self, pair->path, pair->value,
             "there is no such setting, so it would protect nothing; check the key's "
-            "spelling and indentation");
+            "spelling and indentation, or remove it");
     }
     return kind == KEY_SETTING ? take_other_name(self, pair) : take_tls_info(self, pair);
 }

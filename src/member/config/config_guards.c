@@ -27,9 +27,33 @@ static const struct {
     {"allowedhostnames", CONFIG_client_allowed_hostname, CONFIG_peer_allowed_hostname, true},
 };
 
+/* --cors is none, because it only lets more callers in. */
 static const enum config_setting other_guards[] = {
-    CONFIG_cipher_suites, CONFIG_tls_min_version, CONFIG_host_whitelist,
-    CONFIG_cors,          CONFIG_audit_log,       CONFIG_discovery_cacert,
+    CONFIG_cipher_suites, CONFIG_tls_min_version,  CONFIG_host_whitelist,
+    CONFIG_audit_log,     CONFIG_discovery_cacert,
+};
+
+/* A list, and no measure of likeness, because scripts, Kubernetes and clients set many variables of
+ * their own, such as ETCD_CACERT, Calico's ETCD_CA_CERT_FILE and ETCD_CLIENT_PORT. */
+const struct config_misspelling config_misspellings[] = {
+    {"ETCD_CERT_AUTH", CONFIG_client_cert_auth},
+    {"ETCD_CLIENT_CLIENT_CERT_AUTH", CONFIG_client_cert_auth},
+    {"ETCD_CLIENT_TRUSTED_CA_FILE", CONFIG_trusted_ca_file},
+    {"ETCD_TRUST_CA_FILE", CONFIG_trusted_ca_file},
+    {"ETCD_CRL_FILE", CONFIG_client_crl_file},
+    {"ETCD_CERT_ALLOWED_CN", CONFIG_client_allowed_cn},
+    {"ETCD_CLIENT_ALLOWED_CN", CONFIG_client_allowed_cn},
+    {"ETCD_CERT_ALLOWED_HOSTNAME", CONFIG_client_allowed_hostname},
+    {"ETCD_CLIENT_ALLOWED_HOSTNAME", CONFIG_client_allowed_hostname},
+    {"ETCD_PEER_CERT_AUTH", CONFIG_peer_client_cert_auth},
+    {"ETCD_PEER_CLIENT_TRUSTED_CA_FILE", CONFIG_peer_trusted_ca_file},
+    {"ETCD_PEER_TRUST_CA_FILE", CONFIG_peer_trusted_ca_file},
+    {"ETCD_PEER_CLIENT_CRL_FILE", CONFIG_peer_crl_file},
+    {"ETCD_PEER_ALLOWED_CN", CONFIG_peer_allowed_cn},
+    {"ETCD_PEER_CLIENT_CERT_ALLOWED_CN", CONFIG_peer_allowed_cn},
+    {"ETCD_PEER_ALLOWED_HOSTNAME", CONFIG_peer_allowed_hostname},
+    {"ETCD_PEER_CLIENT_CERT_ALLOWED_HOSTNAME", CONFIG_peer_allowed_hostname},
+    {0},
 };
 
 /* The fields of ClientTLSInfo and PeerTLSInfo that are no setting's. etcd overwrites the last four

@@ -89,6 +89,13 @@ MUST err config_old_apply(struct config *self, const char **ret_reason);
 bool config_is_guard(enum config_setting which);
 bool config_guard_is_on(struct config *self, enum config_setting which);
 
+/* Variables that people write for a guard. The last row has none. */
+struct config_misspelling {
+    const char *variable;
+    enum config_setting meant;
+};
+extern const struct config_misspelling config_misspellings[];
+
 enum config_key_kind {
     KEY_UNKNOWN,
     KEY_SECTION,     /* of TLS settings */

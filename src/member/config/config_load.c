@@ -198,19 +198,45 @@ static enum config_outcome take_variable(struct config *self, const char *pair,
     return CONFIG_GO;
 }
 
-/* A file that was written for Bitnami's image relies on these. They are no idle guards, because
- * --strict-guards would then stop a member whose own script enables authentication with them. */
-static void report_root_password(struct config *self, char *const *environment)
+/* NULL if the variable is absent or empty. */
+static const char *variable_value(char *const *environment, const char *name)
 {
-    for (char *const *pair = environment; *pair; pair++) {
-        if (!bytes_has_prefix(bytes_str(*pair), BYTES_LIT("ETCD_ROOT_PASSWORD=")) &&
-            !bytes_has_prefix(bytes_str(*pair), BYTES_LIT("ETCD_ROOT_PASSWORD_FILE=")))
+    size_t len = strlen(name);
+    for (char *const *pair = environment; *pair; pair++)
+        if (strncmp(*pair, name, len) == 0 && (*pair)[len] == '=' && (*pair)[len + 1])
+            return *pair + len + 1;
+    return NULL;
+}
+
+/* A file that was written for Bitnami's image relies on these. */
+static void note_root_password(struct config *self, char *const *environment)
+{
+    static const char *const names[] = {"ETCD_ROOT_PASSWORD_FILE", "ETCD_ROOT_PASSWORD", NULL};
+    for (const char *const *name = names; *name; name++)
+        if (variable_value(environment, *name))
+            self->root_password_reason = arena_printf(
+                &self->arena,
+                "%s would keep nobody out, because it does not turn authentication on; use the "
+                "image whose tag ends in -bitnami, or remove the variable and run `etcdctl auth "
+                "enable`. If your own script uses the variable, rename it",
+                *name);
+}
+
+static void report_misspelt_guards(struct config *self, char *const *environment)
+{
+    for (const struct config_misspelling *row = config_misspellings; row->variable; row++) {
+        const char *value = variable_value(environment, row->variable), *unused;
+        bool is_on = true;
+        if (value && settings[row->meant].kind == KIND_BOOL)
+            (void)config_read_bool(value, &is_on, &unused).code;
+        if (!value || !is_on || self->is_set[row->meant] || config_guard_is_on(self, row->meant))
             continue;
-        config_notice(self, "a setting has no effect", "error",
-                      arena_printf(&self->arena,
-                                   "%.*s does not turn authentication on; run `etcdctl auth "
-                                   "enable`, or use the image whose tag ends in -bitnami",
-                                   (int)strcspn(*pair, "="), *pair));
+        idle_guards_add(&self->idle_guards,
+                        arena_printf(&self->arena,
+                                     "%s would keep nobody out, because there is no such setting; "
+                                     "write %s, or remove the variable",
+                                     row->variable,
+                                     variable_name(self, settings[row->meant].flag)));
     }
 }
 
@@ -237,15 +263,10 @@ static const char *guard_variable(struct config *self, enum config_setting which
                                   char *const *environment)
 {
     const char *variable = variable_name(self, flag), *unused;
-    size_t len = strlen(variable);
-    for (char *const *pair = environment; *pair; pair++) {
-        if (strncmp(*pair, variable, len) != 0 || (*pair)[len] != '=' || !(*pair)[len + 1])
-            continue;
-        if (config_set(self, which, bytes_str(*pair + len + 1), &unused).code ||
-            !config_is_default(self, which))
-            return variable;
-    }
-    return NULL;
+    const char *value = variable_value(environment, variable);
+    bool is_on = value && (config_set(self, which, bytes_str(value), &unused).code ||
+                           !config_is_default(self, which));
+    return is_on ? variable : NULL;
 }
 
 /* The flag or variable that sets the guard; NULL if none does. */
@@ -261,13 +282,23 @@ static const char *guard_source(struct config *self, enum config_setting which,
     return variable || !old ? variable : guard_variable(self, which, old, environment);
 }
 
+/* The only flag or variable that counts beside a file, because it decides about the others. */
+static bool is_strict_beside_file(const struct config *self, char *const *environment)
+{
+    const char *value = variable_value(environment, "ETCD_STRICT_GUARDS"), *unused;
+    bool is_strict = self->strict_guards;
+    if (value && !self->is_set[CONFIG_strict_guards])
+        (void)config_read_bool(value, &is_strict, &unused).code;
+    return is_strict;
+}
+
 enum config_outcome config_load_file(struct config *self, const char *path,
                                      char *const *environment, const char **ret_reason)
 {
     const char *sources[CONFIG_COUNT];
     for (enum config_setting i = 0; i < CONFIG_COUNT; i++)
         sources[i] = config_is_guard(i) ? guard_source(self, i, environment) : NULL;
-    bool is_strict = guard_source(self, CONFIG_strict_guards, environment) != NULL;
+    bool is_strict = is_strict_beside_file(self, environment);
     set_defaults(self);
     self->from_file = true;
     self->file_path = arena_copy_str(&self->arena, bytes_str(path));
@@ -278,11 +309,13 @@ enum config_outcome config_load_file(struct config *self, const char *path,
         if (!sources[i] || config_guard_is_on(self, i))
             continue;
         const char *reason = arena_printf(
-            &self->arena, "%s would be ignored beside a configuration file; set %s in %s instead",
+            &self->arena,
+            "%s would be ignored beside a configuration file; set %s in %s instead, or remove it",
             sources[i], settings[i].yaml ? settings[i].yaml : settings[i].flag, path);
         idle_guards_add(&self->idle_guards, reason);
     }
-    self->strict_guards |= is_strict && !self->is_set[CONFIG_strict_guards];
+    if (!self->is_set[CONFIG_strict_guards])
+        self->strict_guards = is_strict;
     return CONFIG_GO;
 }
 
@@ -358,17 +391,19 @@ enum config_outcome config_load(struct config *self, int argc, char *const *argv
     }
     if (outcome != CONFIG_GO)
         return outcome;
-    report_root_password(self, environment);
-    if (self->strict_guards && self->idle_guards.count) {
-        *ret_reason = self->idle_guards.reasons[0];
-        return CONFIG_REFUSED;
-    }
+    note_root_password(self, environment);
     self->initial_cluster = config_list_text(&self->arena, self->initial_cluster);
     /* etcd cannot tell this text, which its sample file has, from its default. */
     if (strcmp(self->initial_cluster, "default=http://localhost:2380") == 0 &&
         (self->from_file || !config_discovers(self)))
         self->initial_cluster = "";
-    if (err_ok(config_old_apply(self, ret_reason)) && err_ok(config_verify(self, ret_reason)))
+    err e = config_old_apply(self, ret_reason);
+    report_misspelt_guards(self, environment);
+    if (err_ok(e) && self->strict_guards && self->idle_guards.count) {
+        *ret_reason = self->idle_guards.reasons[0];
+        return CONFIG_REFUSED;
+    }
+    if (err_ok(e) && err_ok(config_verify(self, ret_reason)))
         return CONFIG_GO;
     if (self->from_file)
         *ret_reason = arena_printf(&self->arena, "%s (%s)", *ret_reason, path);

@@ -191,11 +191,11 @@ X(UINT, self_signed_validity_years, "self-signed-cert-validity", "1", NULL, LIVE
 X(STR, peer_crl_file, "peer-crl-file", "", "PeerTLSInfo.CRLFile", LIVE,
   "revocation list (CRL) for members' certificates")
 X(STRS, cipher_suites, "cipher-suites", "", NULL, LIVE, "TLS cipher suites")
-X(STRS, cors, "cors", "*", NULL, LIVE, "origins allowed to use the JSON gateway")
+X(STRS, cors, "cors", "", NULL, LIVE, "origins of web pages that may call the member; * allows all")
 X(STRS, host_whitelist, "host-whitelist", "*", NULL, LIVE, "host names accepted on plain HTTP")
 X(STR, tls_min_version, "tls-min-version", "TLS1.2", NULL, LIVE, "TLS1.2 or TLS1.3")
 X(STR, tls_max_version, "tls-max-version", "", NULL, LIVE, "TLS1.2, TLS1.3 or empty")
-X(BOOL, strict_guards, "strict-guards", "false", NULL, LIVE,
+X(BOOL, strict_guards, "strict-guards", "true", NULL, LIVE,
   "refuse to start if a security setting has no effect")
 X(STR, auth_token, "auth-token", "simple", NULL, LIVE,
   "kind of login token: simple, jwt with options, or empty")

@@ -23,6 +23,8 @@ err auth_settings_open(struct auth_settings *self, const struct config *config, 
         LOGW("--bcrypt-cost must be from 4 to 31; using the default",
              LOG_UINT("given-cost", config->bcrypt_cost),
              LOG_UINT("default-cost", PASSWORD_COST_DEFAULT), LOG_PROBLEM("notice"));
+    self->root_password_reason = config->root_password_reason;
+    self->is_strict = config->strict_guards;
     self->identity =
         (struct identity_config){.token_kind = options.kind,
                                  .jwt = self->jwt,
@@ -38,6 +40,19 @@ void auth_settings_close(struct auth_settings *self)
 {
     password_pool_free(self->identity.passwords);
     jwt_free(self->jwt);
+}
+
+const char *auth_settings_check_view(struct auth_settings *self, const struct replica_view *view)
+{
+    if (!self->root_password_reason || !(view->has_caught_up || view->is_stranded))
+        return NULL;
+    const char *reason = TAKE(self->root_password_reason);
+    if (view->auth.enabled)
+        return NULL;
+    if (self->is_strict)
+        return reason;
+    LOGE(IDLE_GUARD_MESSAGE, LOG_STR("error", reason), LOG_PROBLEM("security-setting"));
+    return NULL;
 }
 
 void auth_settings_note_view(struct auth_settings *self, const struct replica_view *view)

@@ -9,6 +9,8 @@
 struct auth_settings {
     struct identity_config identity;
     struct jwt *jwt;
+    const char *root_password_reason; /* the config's, until a view has answered the question */
+    bool is_strict;
     bool said_enabled, said_differs, said_refuses, said_disputed;
 };
 
@@ -18,5 +20,9 @@ MUST err auth_settings_open(struct auth_settings *self, const struct config *con
 /* After the fronts are closed and the workers have ended, while the loops still exist. */
 void auth_settings_close(struct auth_settings *self);
 
+/* Whether a variable that promises authentication is void. A store may lag behind its log, and a
+ * member that joins has none, so the first view by which clients are served decides. Returns the
+ * reason if the member must exit, or else NULL. Thread: the core's. */
+const char *auth_settings_check_view(struct auth_settings *self, const struct replica_view *view);
 /* Logs what the operator should know of a new view. Thread: the core's. */
 void auth_settings_note_view(struct auth_settings *self, const struct replica_view *view);

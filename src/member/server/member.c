@@ -182,6 +182,13 @@ static void view_changed(void *ctx)
         log_done();
         _exit(1);
     }
+    const char *void_guard = auth_settings_check_view(&self->auth, view);
+    if (void_guard) {
+        LOGF("failed to start etcd", LOG_STR("error", void_guard), LOG_PROBLEM("start"));
+        supervisor_exiting(PROBLEM_ID("start"), void_guard, NULL);
+        log_done();
+        _exit(1);
+    }
     bool was_ready = self->watch.ready, was_full = self->watch.no_space;
     member_metrics_alarms(view);
     uint64_t now_ms = io_loop_now_ms(self->loop);

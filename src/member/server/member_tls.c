@@ -232,6 +232,11 @@ static const char *idle_check(const struct side *self, const struct config *conf
                             "%s would keep nobody out, because nobody is asked for a certificate; "
                             "give %s, or remove the setting",
                             flag, said->file_flags[TLS_GROUP_CA]);
+    if (listens_with_tls(self) && !settings->ca_file[0])
+        return arena_printf(arena,
+                            "%s would admit the certificates of every CA that the system trusts; "
+                            "give %s, or remove the setting",
+                            said->auth_flag, said->file_flags[TLS_GROUP_CA]);
     return NULL;
 }
 
@@ -306,9 +311,6 @@ static err open_side(struct member_tls *self, const struct config *config, struc
         idle_guards_add(&self->idle_guards, idle);
     if (!is_needed(&side, config))
         return OK;
-    if (side.settings.require_client_cert && !side.settings.ca_file[0])
-        LOGW("client certificates of every authority that the system trusts are accepted",
-             LOG_STR("missing-flag", said->file_flags[TLS_GROUP_CA]), LOG_PROBLEM("trust"));
     self->demands_certificate[side.which] =
         listens_with_tls(&side) && !side.automatic &&
         (side.settings.require_client_cert || side.settings.ca_file[0]);

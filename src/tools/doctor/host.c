@@ -356,6 +356,26 @@ void host_done(struct host *self)
     arena_done(&self->arena);
 }
 
+void host_check_root_password(struct host *self)
+{
+    const struct config *config = &self->config;
+    const Doctorpb__Chart *running = self->facts.running;
+    const char *reason = config->root_password_reason;
+    bool is_reported = running && running->kind == DOCTORPB__KIND__MEMBER;
+    bool bootstraps =
+        !self->has_data && !config->join.count && strcmp(config->initial_cluster_state, "new") == 0;
+    bool is_off = is_reported ? !running->has_users : self->is_auth_off || bootstraps;
+    if (!reason || (!is_off && (is_reported || self->takes_over)))
+        return;
+    if (!is_off) /* the files of a stopped member may lack its latest changes */
+        host_say(self, FINDING_WARN, "guard", TEXT(self, "unless authentication is on, %s", reason),
+                 NULL);
+    else if (config->strict_guards)
+        host_refuse(self, reason);
+    else
+        host_say(self, FINDING_FAIL, "guard", reason, NULL);
+}
+
 void host_try_disk(struct host *self)
 {
     err e = host_disk_try(&self->config, &self->arena, &self->syncs);

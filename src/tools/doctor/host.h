@@ -49,6 +49,8 @@ void host_say(struct host *self, enum finding_level level, const char *rule, con
               const char *remedy);
 /* A step of the start has failed. */
 void host_refuse(struct host *self, const char *reason);
+/* Whether the start would stop at ETCD_ROOT_PASSWORD. Call it after the rehearsal of the start. */
+void host_check_root_password(struct host *self);
 /* Times the disk; only where no member runs. */
 void host_try_disk(struct host *self);
 /* The chart of the member that would run here, without links and disks. Needs has_config. */

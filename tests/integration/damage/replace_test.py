@@ -276,7 +276,7 @@ def with_users_it_needs_a_certificate():
 
 
 def an_idle_guard_is_no_certificate():
-    cluster = Cluster(ETCD, 3, [ALL, "--scrub-interval=1s", "--peer-auto-tls", "--peer-client-cert-auth"])
+    cluster = Cluster(ETCD, 3, [ALL, "--scrub-interval=1s", "--peer-auto-tls", "--peer-client-cert-auth", "--strict-guards=false"])
     for member in cluster.members:
         member.peer_url = member.listen_peer_url = member.peer_url.replace("http:", "https:")
     with cluster, cluster.logs_on_failure():

@@ -36,7 +36,7 @@ def health():
 
 
 def secrets():
-    cluster = Cluster([ETCD], flags=["--strict-guards"])
+    cluster = Cluster([ETCD], flags=["--strict-guards=false"])
     (member,) = cluster.members
     member.environment = {"ETCD_ROOT_PASSWORD": "sesame", "ETCD_APP_LOGIN": "sesame"}
     with cluster:
@@ -44,7 +44,7 @@ def secrets():
         member.stop()
         said += Path(member.log_path).read_text()
     assert "sesame" not in said, said
-    for words in ("ETCDCTL_PASS", "ETCD_APP_LOGIN", "ETCD_ROOT_PASSWORD does not turn authentication on"):
+    for words in ("ETCDCTL_PASS", "ETCD_APP_LOGIN", "ETCD_ROOT_PASSWORD would keep nobody out"):
         assert words in said, said
 
 

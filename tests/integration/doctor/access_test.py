@@ -28,7 +28,7 @@ def one_member_keeps_an_old_list():
                                 "--auto-compaction-at-quota=80"])
     for member, crl, port in zip(cluster.members, lists, free_ports(2), strict=True):
         member.flags = ["--client-crl-file", crl, "--listen-client-urls=http://%s,https://127.0.0.1:%d" % (member.client, port)]
-    cluster.members[1].flags.append("--peer-client-cert-auth")
+    cluster.members[1].flags += ["--peer-client-cert-auth", "--strict-guards=false"]
 
     def says(is_old):
         report = ask(ETCDCTL, "--endpoints", cluster.members[0].client, "doctor")

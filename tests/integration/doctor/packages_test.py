@@ -58,8 +58,7 @@ def from_the_earlier_deb_and_back(network, work):
     upgrade, host = DPKG + make_deb(BUILD, work, "1.0"), new_host(network)
     host.sh(DPKG + earlier)
     start(host)
-    host.sh("rm /etc/systemd/system/etcd.service.d/*strict*")  # an upgrade must not make the member strict again
-    host.write(DROP_IN, IDLE_GUARD)
+    host.sh("rm -f /etc/systemd/system/etcd.service.d/*strict*")  # as on a host that came from etcd
     settings = host.read(CONF)
     host.write(CONF, settings + NO_LOG)
     is_refused(host, upgrade, "cannot write the log")
@@ -67,6 +66,9 @@ def from_the_earlier_deb_and_back(network, work):
     host.write(CONF, settings + "ETCD_DATA_DIR=/var/lib/etcd/typo\n")
     is_refused(host, upgrade, "empty data directory")
     host.write(CONF, settings)
+    host.write(DROP_IN, IDLE_GUARD)
+    is_refused(host, upgrade, "would keep nobody out")
+    host.write(CONF, settings + "ETCD_STRICT_GUARDS=false\n")
     assert "would keep nobody out" in replaces_the_member(host, upgrade)
     assert not host.sh("find /var/lib/dpkg/info -name 'coracle.*' -size +100k")
     host.write(DROP_IN, "")

@@ -132,10 +132,10 @@ def hosts_misbehave(cluster, prometheus):
     certificate(cluster.dir, first.name)
     with prometheus.fires("EtcdGuardIdle"):
         third.stop()
-        third.flags.append("--client-cert-auth")
+        third.flags += ["--client-cert-auth", "--strict-guards=false"]
         third.start().wait_healthy()
     third.stop()
-    third.flags.pop()
+    del third.flags[-2:]
     third.start().wait_healthy()
     with prometheus.fires("EtcdLeaderChangesOften", repeat=lambda: ctl(
             wait_leader(cluster.members), "move-leader", id_of(follower_of(cluster)), status=None)):

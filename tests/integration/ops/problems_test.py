@@ -113,7 +113,7 @@ def set_alarm(member, named, kind, action="ACTIVATE"):
 
 def settings_and_certificates(page):
     cluster = Cluster(ETCD, 1, ["--auto-compaction-mode=revision", "--auto-compaction-retention=1h",
-                                "--peer-client-cert-auth"])
+                                "--peer-client-cert-auth", "--strict-guards=false"])
     member, = cluster.members
     url = add_tls_listener(member, days=3)
     member.flags += ["--trusted-ca-file", AUTHORITY.file]

@@ -81,7 +81,7 @@ def bad_combinations():
 
 def warnings():
     with Server([], listen_client_urls="http://{client},https://{client}", listen_peer_urls="http://{peer},https://{peer}",
-                **both_sides(client_cert_auth="true", auto_tls="true", **pair())) as server:
+                **both_sides(client_cert_auth="true", trusted_ca_file=CA.file, auto_tls="true", **pair())) as server:
         for words in ("http or unix while key and cert", "http or unix while --client-cert-auth", "HTTP while key",
                       "HTTP while --peer-client-cert-auth", "ignoring client auto TLS", "ignoring peer auto TLS"):
             server.wait_line("warn", words)

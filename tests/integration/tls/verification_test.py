@@ -131,12 +131,12 @@ def files_from_templates():
 
 
 def system_authorities():
-    server = Server(client_cert_auth="true", **pair())
+    server = Server(client_cert_auth="true", strict_guards="false", **pair())
     server.environment |= {"SSL_CERT_FILE": CA.file, "SSL_CERT_DIR": "/missing"}
     with server:
         check(server, USER, listeners=["client"])
         check(server, Cert("a", Cert("other")), "UNKNOWN_CA", listeners=["client"])
-        server.wait_line("every authority that the system trusts")
+        server.wait_line("every CA that the system trusts")
 
 
 def no_certificate_asked():

@@ -80,6 +80,10 @@ def compare_settings(etcd, earlier, rng, count, faults):
         with Cluster(etcd, 0) as cluster:
             runs, log = verdict(cluster, etcd, *lay_out(cluster, spelling), spelling, faults)
         running += runs
+        if not runs:  # earlier releases only report a void security setting
+            with Cluster(etcd, 0) as cluster:
+                args, environment = lay_out(cluster, spelling)
+                runs, log = verdict(cluster, etcd, args, environment | {"ETCD_STRICT_GUARDS": "false"}, spelling, faults)
         for release in [] if runs else earlier:
             with Cluster(etcd, 0) as cluster:
                 if starts(cluster, release, *lay_out(cluster, spelling))[0]:

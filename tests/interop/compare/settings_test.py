@@ -20,6 +20,7 @@ DIFFERENCES = Path(__file__).resolve().parents[2] / "facts/differences.md"
 WE_REFUSE, WE_TAKE, FOUNDING = "only etcd takes it", "only Coracle takes it", "only Coracle founds a cluster"
 BATCH = 250
 TIMEOUT_S = 600
+LIKE_ETCD = "ETCD_STRICT_GUARDS=false"
 LISTS = ("cipher-suites", "log-outputs", "host-whitelist", "peer-cert-allowed-cn", "peer-cert-allowed-hostname",
          "client-cert-allowed-hostname")
 # For each difference: words of its row in facts/differences.md, and what may differ, which is a verdict or a setting.
@@ -73,7 +74,7 @@ def ask_etcd(program, batch, folder):
 
 
 def ask_coracle(tool, batch, folder):
-    requests = "".join("".join("A%s\0" % arg for arg in args) + "".join("E%s\0" % pair for pair in pairs) + "\0"
+    requests = "".join("".join("A%s\0" % arg for arg in args) + "".join("E%s\0" % pair for pair in [*pairs, LIKE_ETCD]) + "\0"
                        for args, pairs in commands(batch, folder))
     return meanings(run(tool, stdin=requests, cwd=folder, timeout_s=TIMEOUT_S).stdout.splitlines(),
                     lambda text: text.encode("latin-1").decode(errors="replace"))
@@ -95,6 +96,8 @@ def differences(theirs, ours):
         return {} if agreed else {WE_REFUSE: ours["refused"]}
     ours["log-level"] = LOG_LEVELS[ours["log-level"]]
     del theirs["config-file"]
+    if theirs["cors"] == ["*"] and not ours["cors"]:  # the defaults
+        del theirs["cors"]
     if theirs["max-concurrent-streams"] == 0:  # gRPC takes it for no limit
         theirs["max-concurrent-streams"] = 2**32 - 1
     if re.search("(^|,)=", theirs["initial-cluster"]):  # with a member that has no name yet, it can only be joined

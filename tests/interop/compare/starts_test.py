@@ -24,6 +24,7 @@ GROUPS = [spellings.numbers, spellings.timing, spellings.durations, spellings.ch
           spellings.origins, spellings.gates, spellings.older] + [spellings.clients, spellings.listeners, spellings.members] * 3
 # Sockets outside the test's folder, and TLS.
 UNFIT = re.compile(r"unixs?:(/[^/]|///|//dir)|https:|unixs:", re.I)
+LIKE_ETCD = {"ETCD_STRICT_GUARDS": "false"}
 SERVING = "now serving peer/client/metrics"
 
 
@@ -42,7 +43,7 @@ def outcome(binary, spelling):
             (folder / "etcd.yml").write_bytes(spelling.file.encode())
             args = ["--config-file=etcd.yml"]
         member.args = lambda: [binary, *args]
-        member.environment = dict(pair.split("=", 1) for pair in spelling.environment)
+        member.environment = dict(pair.split("=", 1) for pair in spelling.environment) | LIKE_ETCD
         member.may_exit(1, 2)
         member.start(cwd=folder)
         wait_for(lambda: not member.alive() or SERVING in member.log_text(), lambda: "%s: %s" % (spelling, member.log_tail()))
@@ -102,7 +103,7 @@ def takes_over(oldest, coracle, spelling):
         member, found = Member(cluster, "m", oldest, 0, 0), []
         Path(cluster.dir, "etcd.yml").write_bytes((spelling.file or "").encode())
         member.args = lambda: [member.binary, *(spelling.args if spelling.file is None else ["--config-file=etcd.yml"])]
-        member.environment = dict(pair.split("=", 1) for pair in spelling.environment)
+        member.environment = dict(pair.split("=", 1) for pair in spelling.environment) | LIKE_ETCD
         member.may_exit(1, 2)
         for member.binary, ready in ((oldest, "enabled capabilities for version 3.3"), (coracle, "ready to serve client requests")):
             since = member.log_size()

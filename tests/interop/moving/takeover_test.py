@@ -169,10 +169,9 @@ def young_member_without_a_leader(args):
     with Past(args, args.version, 2) as cluster:
         member, other = cluster.members
         member.v2("PUT", "/k", value=1)
-        report = cluster.preflight(member, "--client-cert-auth")
+        report = cluster.preflight(member, "--client-cert-auth", "--strict-guards=false")
         assert report.has("ok", "start", "would take over") and report.has("warn", "change", "a JSON request"), report
-        for change in ("any origin", "common name"):
-            assert report.has("warn", "change", change) == (args.version == "3.3"), report
+        assert report.has("warn", "change", "common name") == (args.version == "3.3"), report
         cluster.halt(kill=True)
         member.binary, since = cluster.ours, member.log_size()
         member.start().wait_for_log("starting a new election", count=5, since=since)

@@ -13,7 +13,6 @@ services:
       ETCD_KEY_FILE: /tls/member.key
       ETCD_TRUSTED_CA_FILE: /tls/ca.crt
       ETCD_CLIENT_CERT_AUTH: "true"
-      ETCD_STRICT_GUARDS: "true"
       ETCD_EXTRA_AUTH_FLAGS: --cert /tls/app.crt --key /tls/app.key
     healthcheck: {test: /opt/bitnami/scripts/etcd/healthcheck.sh, interval: 3s, retries: 100}
 volumes:

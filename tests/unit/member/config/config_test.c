@@ -201,7 +201,7 @@ static void test_flag_and_variable_clash(void **state)
     assert_string_equal(at.config.name, "y");
     assert_non_null(strstr(at.config.notices[0].value, "ETCD_NAME is overruled"));
     config_done(&at.config);
-    load(&at, ARGS("--trusted-ca-file="), ARGS("ETCD_TRUSTED_CA_FILE=a", "ETCD_STRICT_GUARDS=1"));
+    load(&at, ARGS("--trusted-ca-file="), ARGS("ETCD_TRUSTED_CA_FILE=a"));
     assert_int_equal(at.outcome, CONFIG_REFUSED);
     config_done(&at.config);
     load(&at, ARGS("--name", "x"), environment);
@@ -385,18 +385,15 @@ static void test_guards_are_not_ignored(void **state)
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct attempt at;
-        char text[200];
-        (void)snprintf(text, sizeof(text), "%s\nstrict-guards: true", cases[i][0]);
-        if (!strstr(load_text(&at, text), cases[i][1]))
+        if (!strstr(load_text(&at, cases[i][0]), cases[i][1]))
             fail_msg("%s: \"%s\"", cases[i][0], at.reason);
         config_done(&at.config);
     }
     struct attempt at;
-    load(&at, ARGS("--config-file=/dev/null"), ARGS("ETCD_CLIENT_CERT_AUTH=false", "ETCD_CORS="));
+    load(&at, ARGS("--config-file=/dev/null"), ARGS("ETCD_CLIENT_CERT_AUTH=false", "ETCD_CORS=*"));
     assert_int_equal(at.outcome, CONFIG_GO);
     config_done(&at.config);
-    load(&at, ARGS("--config-file=/dev/null"),
-         ARGS("ETCD_CLIENT_CERT_AUTH=true", "ETCD_STRICT_GUARDS=true"));
+    load(&at, ARGS("--config-file=/dev/null"), ARGS("ETCD_CLIENT_CERT_AUTH=true"));
     assert_non_null(strstr(at.reason, "ETCD_CLIENT_CERT_AUTH would be ignored"));
     config_done(&at.config);
     char path[] = "/tmp/coracle-config-XXXXXX";
@@ -408,12 +405,43 @@ static void test_guards_are_not_ignored(void **state)
     config_done(&at.config);
 }
 
+static void only_void_guards_stop_the_start(void **state)
+{
+    static const struct {
+        char *args[3], *environment[3];
+        bool starts;
+    } cases[] = {
+        {{"--config-file=/dev/null", "--strict-guards=false"}, {"ETCD_CLIENT_CERT_AUTH=1"}, true},
+        {{"--config-file=/dev/null"}, {"ETCD_CLIENT_CERT_AUTH=1", "ETCD_STRICT_GUARDS=off"}, false},
+        {{"--config-file=/dev/null", "--strict-guards"},
+         {"ETCD_CLIENT_CERT_AUTH=1", "ETCD_STRICT_GUARDS=false"},
+         false},
+        {{"--config-file=/dev/null"}, {"ETCD_CRL_FILE=a"}, false},
+        {{0}, {"ETCD_CLIENT_TRUSTED_CA_FILE=a"}, false},
+        {{0}, {"ETCD_CLIENT_TRUSTED_CA_FILE="}, true},
+        {{0}, {"ETCD_CLIENT_TRUSTED_CA_FILE=a", "ETCD_CA_FILE=a"}, true},
+        {{0}, {"ETCD_PEER_CERT_AUTH=yes"}, false},
+        {{0}, {"ETCD_PEER_CERT_AUTH=false"}, true},
+        {{"--peer-trusted-ca-file=a"}, {"ETCD_PEER_CERT_AUTH=true"}, true},
+        {{"--peer-client-cert-auth=false"}, {"ETCD_PEER_CERT_AUTH=true"}, true},
+        {{0}, {"ETCD_CA_CERT_FILE=a", "ETCD_SERVICE_HOST=a"}, true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct attempt at;
+        load(&at, cases[i].args, cases[i].environment);
+        if ((at.outcome == CONFIG_GO) != cases[i].starts)
+            fail_msg("case %zu: \"%s\"", i, at.reason);
+        config_done(&at.config);
+    }
+}
+
 static void idle_guards_are_reported_and_change_nothing(void **state)
 {
     struct attempt at;
     assert_string_equal(
         load_text(&at,
-                  "client-crl-file: a\nClientTLSInfo: {CRLFile: b}\npeer-ca-file: ca\n"
+                  "strict-guards: false\nclient-crl-file: a\nClientTLSInfo: {CRLFile: "
+                  "b}\npeer-ca-file: ca\n"
                   "peer-cert-allowed-cn: [c]\npeer-transport-security: {allowed-cn: [d, e]}"),
         "");
     assert_int_equal(at.config.idle_guards.count, 3);
@@ -433,10 +461,11 @@ static void the_ca_files_of_3_3_are_never_dropped(void **state)
     assert_string_equal(at.config.trusted_ca_file, "a");
     assert_string_equal(at.config.peer_trusted_ca_file, "b");
     config_done(&at.config);
-    load(&at, ARGS("--config-file=/dev/null", "--ca-file=a"), ARGS("ETCD_STRICT_GUARDS=true"));
+    load(&at, ARGS("--config-file=/dev/null", "--ca-file=a"), no_environment);
     assert_non_null(strstr(at.reason, "--ca-file would be ignored"));
     config_done(&at.config);
-    load(&at, ARGS("--config-file=/dev/null"), ARGS("ETCD_PEER_CA_FILE=a"));
+    load(&at, ARGS("--config-file=/dev/null"),
+         ARGS("ETCD_PEER_CA_FILE=a", "ETCD_STRICT_GUARDS=false"));
     assert_int_equal(at.outcome, CONFIG_GO);
     assert_non_null(strstr(at.config.idle_guards.reasons[0], "ETCD_PEER_CA_FILE would be ignored"));
     config_done(&at.config);
@@ -679,6 +708,7 @@ int main(void)
         cmocka_unit_test(test_flag_and_variable_clash),
         cmocka_unit_test(test_values_that_older_releases_ran_with),
         cmocka_unit_test(test_cluster_mismatches),
+        cmocka_unit_test(only_void_guards_stop_the_start),
         cmocka_unit_test(idle_guards_are_reported_and_change_nothing),
         cmocka_unit_test(the_ca_files_of_3_3_are_never_dropped),
         cmocka_unit_test(test_file),
