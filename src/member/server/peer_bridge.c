@@ -204,7 +204,8 @@ static err check_root(struct peer_bridge *self, struct bytes token)
     struct auth_caller caller = {0};
     if (auth->enabled && token.data)
         TRY(identity_of_token(&self->identity, auth, identity_token(token), now_ms(self), &caller));
-    return auth_decide(auth, &caller, AUTH_RULE_ROOT, NULL);
+    TRY(auth_decide(auth, &caller, AUTH_RULE_ROOT, NULL));
+    return identity_check_current(auth, &caller);
 }
 
 /* A learner has no token. Root has added it, and its certificate shows that it is a member. */

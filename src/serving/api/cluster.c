@@ -176,7 +176,10 @@ static void refuse_add(struct request *request, const ProtobufCMessage *message,
     const Etcdserverpb__MemberAddRequest *add = (const void *)message;
     struct text_list urls;
     err e = read_urls(&request->arena, add->peerurls, add->n_peerurls, &urls);
-    request_fail(request, e.code ? e : why);
+    if (e.code)
+        request_fail(request, e);
+    else
+        access_fail(request, why);
 }
 
 static void cluster_member_remove(struct request *request, const ProtobufCMessage *message)
@@ -240,7 +243,7 @@ static void cluster_member_promote(struct request *request, const ProtobufCMessa
 static const struct method methods[] = {
     {.name = "MemberAdd",
      METHOD_TYPES(etcdserverpb__member_add_request, etcdserverpb__member_add_response,
-                  AUTH_RULE_ROOT),
+                  AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_add,
      .judged_fresh = true,
      .refuse = refuse_add,
@@ -248,13 +251,13 @@ static const struct method methods[] = {
      .keeps = true},
     {.name = "MemberRemove",
      METHOD_TYPES(etcdserverpb__member_remove_request, etcdserverpb__member_remove_response,
-                  AUTH_RULE_ROOT),
+                  AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_remove,
      .judged_fresh = true,
      .gateway = "/v3/cluster/member/remove"},
     {.name = "MemberUpdate",
      METHOD_TYPES(etcdserverpb__member_update_request, etcdserverpb__member_update_response,
-                  AUTH_RULE_ROOT),
+                  AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_update,
      .judged_fresh = true,
      .gateway = "/v3/cluster/member/update",
@@ -266,7 +269,7 @@ static const struct method methods[] = {
      .gateway = "/v3/cluster/member/list"},
     {.name = "MemberPromote",
      METHOD_TYPES(etcdserverpb__member_promote_request, etcdserverpb__member_promote_response,
-                  AUTH_RULE_ROOT),
+                  AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_promote,
      .judged_once = true,
      .gateway = "/v3/cluster/member/promote"},

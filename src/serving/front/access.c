@@ -1,6 +1,7 @@
 #include "front/access.h"
 
 #include "base/check.h"
+#include "etcdserverpb.pb-c.h"
 #include "front/front_internal.h"
 #include "rpc/websocket.h"
 #include "tls/socket.h"
@@ -75,8 +76,8 @@ static err identify(struct request *request, const struct replica_view *view)
     return OK;
 }
 
-err access_check(struct request *request, const struct replica_view *view, enum auth_rule rule,
-                 const ProtobufCMessage *message)
+static err check_rule(struct request *request, const struct replica_view *view, enum auth_rule rule,
+                      const ProtobufCMessage *message)
 {
     const struct auth_caller *caller = &request->access.caller;
     if (rule == AUTH_RULE_OPEN)
@@ -93,6 +94,24 @@ err access_check(struct request *request, const struct replica_view *view, enum 
         return ERR_AUTH_OLD_REVISION;
     request->access.stamp = auth_view_stamp(&view->auth);
     return OK;
+}
+
+static bool is_administrative(enum auth_rule rule, const ProtobufCMessage *message)
+{
+    if (rule == AUTH_RULE_ALARM)
+        return ((const Etcdserverpb__AlarmRequest *)message)->action !=
+               ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
+    return rule == AUTH_RULE_ROOT || rule == AUTH_RULE_WHOLE_STORE || rule == AUTH_RULE_USER_GET ||
+           rule == AUTH_RULE_ROLE_GET;
+}
+
+err access_check(struct request *request, const struct replica_view *view, enum auth_rule rule,
+                 const ProtobufCMessage *message)
+{
+    TRY(check_rule(request, view, rule, message));
+    return is_administrative(rule, message)
+               ? identity_check_current(&view->auth, &request->access.caller)
+               : OK;
 }
 
 struct auth_caller access_waiting_caller(struct request *request, const struct replica_view *view)
@@ -123,11 +142,23 @@ err access_recheck(struct request *request, const struct replica_view *view)
     if (request->access.stamp == auth_view_stamp(&view->auth) &&
         request->access.caller.is_fenced == v2_fence_applies(request, view))
         return OK;
+    /* Not by the age of a JWT: the call may have had its effect, and the client would repeat it. */
     if (request->credit != CREDIT_RESTS)
-        return access_check(request, view, rule, request->message);
+        return check_rule(request, view, rule, request->message);
     struct auth_caller caller = access_waiting_caller(request, view);
     err e = auth_decide(&view->auth, &caller, rule, request->message);
     return access_login_may_help(request, e) ? ERR_USER_EMPTY : e; /* at which clients log in */
+}
+
+void access_fail(struct request *request, err why)
+{
+    if (request->method->rule == AUTH_RULE_WHOLE_STORE && err_is(why, ERR_PERMISSION_DENIED) &&
+        !front_view(request->front)->auth.enabled)
+        request_fail_text(request, GRPC_PERMISSION_DENIED,
+                          BYTES_LIT("etcdserver: permission denied: v2 authentication is on, so "
+                                    "this call needs --user root with the v2 password"));
+    else
+        request_fail(request, why);
 }
 
 void access_refuse(struct request *request, const ProtobufCMessage *message, err why)
@@ -135,13 +166,8 @@ void access_refuse(struct request *request, const ProtobufCMessage *message, err
     audit_refusal(request, message, why);
     if (request->method->refuse)
         request->method->refuse(request, message, why);
-    else if (request->method->rule == AUTH_RULE_WHOLE_STORE && err_is(why, ERR_PERMISSION_DENIED) &&
-             !front_view(request->front)->auth.enabled)
-        request_fail_text(request, GRPC_PERMISSION_DENIED,
-                          BYTES_LIT("etcdserver: permission denied: v2 authentication is on, so "
-                                    "this call needs --user root with the v2 password"));
     else
-        request_fail(request, why);
+        access_fail(request, why);
 }
 
 void access_deliver_reply(struct request *request, const struct replica_reply *reply)

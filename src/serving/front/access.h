@@ -38,7 +38,7 @@ bool access_certificate_name(const struct request *request, struct bytes *ret_na
 /* Keeps a copy of the caller with the request. */
 void access_set_caller(struct request *request, struct auth_caller caller);
 
-/* Identifies the caller and applies the rule.
+/* Identifies the caller and applies the rule. An administrative call needs a current JWT.
  * Fails: ERR_INVALID_AUTH_TOKEN, ERR_AUTH_STATE_INCOMPLETE, or as auth_decide. */
 MUST err access_check(struct request *request, const struct replica_view *view, enum auth_rule rule,
                       const ProtobufCMessage *message);
@@ -52,3 +52,5 @@ bool access_login_may_help(const struct request *request, err refused);
 MUST err access_recheck(struct request *request, const struct replica_view *view);
 /* Ends the request, or refuses the message of a stream, in the way of its method. */
 void access_refuse(struct request *request, const ProtobufCMessage *message, err why);
+/* The usual way, for a method's own `refuse`. */
+void access_fail(struct request *request, err why);

@@ -88,3 +88,8 @@ err identity_of_token(struct identity *self, const struct auth_view *view, struc
     }
     return ERR_INVALID_AUTH_TOKEN;
 }
+
+err identity_check_current(const struct auth_view *view, const struct auth_caller *caller)
+{
+    return view->enabled && caller->revision < view->revision ? ERR_AUTH_OLD_REVISION : OK;
+}

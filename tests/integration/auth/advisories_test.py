@@ -13,7 +13,7 @@ import tempfile
 import urllib.request
 
 from harness.cluster import Cluster, http_get
-from harness.raw import field
+from harness.raw import field, number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
 
@@ -80,6 +80,27 @@ def open_ended_watch(root, user):
     assert not stream.create(b"news").canceled
 
 
+def range_end_of_length_zero(root, user):
+    """etcd-io/etcd#23024. It is on the wire, and still means one key."""
+    root.must("KV/Put", "news", "v")
+    root.must("KV/Put", "own/z", "v")
+    expect(number_of(user.must("KV/Range", "news", b""), 4), 1)
+    expect(number_of(user.must("KV/DeleteRange", "own/z", b""), 2), 1)
+    answer = user.must("KV/Txn", None, field(RANGE_OP, message("news", b"")), None)
+    assert b"news" in answer and b"hidden" not in answer
+    stream = user.watch()
+    stream.send(field(1, message("news", b"")))
+    wait_for(lambda: stream.responses, "the watch is created")
+    body = json.dumps({"create_request": {"key": "bmV3cw==", "range_end": ""}}).encode()
+    request = urllib.request.Request("http://%s/v3/watch" % root.member.client, body, {"Authorization": user.token})
+    with urllib.request.urlopen(request, timeout=60) as lines:
+        assert json.loads(next(lines))["result"]["created"]
+        root.must("KV/Put", "secret", "hidden")
+        root.must("KV/Put", "news", "last")
+        expect([event["kv"]["key"] for event in json.loads(next(lines))["result"]["events"]], ["bmV3cw=="])
+    expect([event.key for event in wait_for(lambda: stream.events(0), "an event")], [b"news"])
+
+
 def keys_of_leases(root, user):
     """CVE-2023-32082."""
     for keys, outcome in [(["own/b", "news"], None), (["own/c", "own/d", "own0"], DENIED), (["inbox"], DENIED)]:
@@ -140,7 +161,7 @@ def main(etcd):
         root.must("KV/Put", "secret", "hidden")
         root.add_user("user", (READWRITE, "own/", "own0"), (READ, "news"), (WRITE, "inbox"))
         for test in (transactions, calls_without_credentials, open_ended_watch, keys_of_leases, short_passwords,
-                     passwords_are_not_kept, largest_nested_write):
+                     range_end_of_length_zero, passwords_are_not_kept, largest_nested_write):
             test(root, root.log_in("user"))
     jwt_without_claims(etcd)
 

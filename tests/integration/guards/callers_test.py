@@ -59,6 +59,18 @@ def certificate_and_password():
         assert passed_on.exception() and "user name is empty" in passed_on.details()
 
 
+def gateway_without_accept():
+    """etcd-io/etcd#23150: etcd's gateway then passed the call on under the name in the member's own certificate."""
+    with Server(client_cert_auth="true", trusted_ca_file=CA.file, bcrypt_cost=4, **pair(Cert("root", CA, ["127.0.0.1"]))) as server:
+        enable(holder(server, "root"))
+        for name, refusal in (None, "user name is empty"), ("root", "CommonName of client"):
+            for protocol in "--http1.1", "--http2":
+                for path in "kv/range", "auth/user/list":
+                    answer = output_of("curl", "-s", protocol, "-H", "Accept:", *identity(Cert(name, CA)),
+                                       "https://%s/v3/%s" % (server.at["client"], path), "-d", '{"key":"aw=="}')
+                    assert refusal in answer, (name, protocol, path, answer)
+
+
 def forged_tokens_behind_a_proxy():
     key = os.path.join(tempfile.mkdtemp(dir=os.path.dirname(CA.file)), "key")
     output_of("openssl", "ecparam", "-genkey", "-noout", "-name", "secp384r1", "-out", key)
@@ -184,5 +196,5 @@ def authority_without_basic_constraints():
 
 
 if __name__ == "__main__":
-    main(certificate_and_password, forged_tokens_behind_a_proxy, refused_status_page, audit_log_on_standard_output,
+    main(certificate_and_password, gateway_without_accept, forged_tokens_behind_a_proxy, refused_status_page, audit_log_on_standard_output,
          status_page_needs_a_user, v2_root_by_certificate, lost_revocation_list, authority_without_basic_constraints)
