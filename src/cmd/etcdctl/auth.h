@@ -47,5 +47,5 @@ int permission_range(struct ctl *ctl, const struct role_permission_options *opti
 int role_show(struct ctl *ctl, const char *name);
 /* Prompts twice, without echo where stdin is a terminal. Returns an exit code. */
 int password_ask(struct ctl *ctl, const char *user, const char **ret_password);
-/* One word from stdin; "" if there is none. Warns if a blank ends it. */
-const char *password_word(struct ctl *ctl);
+/* The first line of stdin, without its end; "" if there is none. Returns an exit code. */
+int password_read(struct ctl *ctl, const char **ret_password);

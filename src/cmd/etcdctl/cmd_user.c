@@ -5,7 +5,7 @@
 
 const struct flag user_add_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true", offsetof(struct user_add_options, interactive),
-     "prompt for the password; if false, read the first word on stdin"},
+     "prompt for the password; if false, read the first line of stdin"},
     SECRET_FLAG(struct user_add_options, password, "new-user-password", "password of the new user"),
     BOOL_FLAG(struct user_add_options, no_password, "no-password",
               "create a user who can log in only by certificate"),
@@ -17,7 +17,7 @@ const struct flag user_get_flags[] = {
 };
 const struct flag user_passwd_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true", offsetof(struct user_passwd_options, interactive),
-     "prompt for the password; if false, read the first word on stdin"},
+     "prompt for the password; if false, read the first line of stdin"},
     {0},
 };
 
@@ -46,8 +46,7 @@ static int user_take(struct ctl *ctl, const struct user_add_options *options, co
     }
     if (options->interactive)
         return password_ask(ctl, arg, ret_password);
-    *ret_password = password_word(ctl);
-    return CTL_OK;
+    return password_read(ctl, ret_password);
 }
 
 int command_run_user_add(struct ctl *ctl, const void *opaque, struct strings args)
@@ -62,17 +61,23 @@ int command_run_user_add(struct ctl *ctl, const void *opaque, struct strings arg
     int code = user_take(ctl, options, args.items[0], &name, &password);
     if (code)
         return code;
-    add.no_password = options->no_password;
+    /* An unset variable must not make a user whom everybody can log in as, nor lock root out. */
+    bool is_empty = !password[0] && !options->no_password;
+    if (is_empty && strcmp(name, "root") == 0)
+        return ctl_fail(
+            CTL_BAD_ARGS,
+            "empty password; give one, or --no-password if root logs in only by certificate");
+    add.no_password = !password[0];
     request.name = text(ctl, name);
     request.password = text(ctl, password);
     request.options = &add;
     code = ctl_call_untimed(ctl, &client_auth_user_add, &request.base, &response);
     if (code)
         return code;
-    if (!password[0] && !options->no_password)
+    if (is_empty)
         (void)fputs(
-            "Warning: the password is empty, so any client can log in as this user. Set one with "
-            "`etcdctl user passwd`.\n",
+            "Warning: the password is empty, so this user can log in only by certificate. "
+            "To give it a password, delete it and add it again.\n",
             stderr);
     return print_done(ctl, response, ((const Etcdserverpb__AuthUserAddResponse *)response)->header,
                       arena_printf(&ctl->arena, "User %s created", name));
@@ -91,19 +96,16 @@ int command_run_user_passwd(struct ctl *ctl, const void *opaque, struct strings 
     if (options->interactive)
         code = password_ask(ctl, args.items[0], &password);
     else
-        password = password_word(ctl);
+        code = password_read(ctl, &password);
     if (code)
         return code;
+    if (!password[0])
+        return ctl_fail(CTL_BAD_ARGS, "empty password");
     request.name = text(ctl, args.items[0]);
     request.password = text(ctl, password);
     code = ctl_call_untimed(ctl, &client_auth_user_change_password, &request.base, &response);
     if (code)
         return code;
-    if (!password[0])
-        (void)fputs(
-            "Warning: the new password is empty, and the old one no longer works. Run the command "
-            "again to set one.\n",
-            stderr);
     return print_done(ctl, response,
                       ((const Etcdserverpb__AuthUserChangePasswordResponse *)response)->header,
                       "Password updated");

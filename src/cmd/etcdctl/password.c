@@ -1,7 +1,6 @@
 #include "etcdctl/auth.h"
 #include "tool/prompt.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,21 +20,16 @@ int password_ask(struct ctl *ctl, const char *user, const char **ret_password)
     return CTL_OK;
 }
 
-const char *password_word(struct ctl *ctl)
+int password_read(struct ctl *ctl, const char **ret_password)
 {
-    char word[PASSWORD_BYTES_MAX];
+    char line[PASSWORD_BYTES_MAX];
     size_t len = 0;
-    int c;
-    do
-        c = getchar();
-    while (c == ' ' || c == '\t');
-    for (; c != EOF && !isspace(c) && len < sizeof(word); c = getchar())
-        word[len++] = (char)c;
-    /* Without a look at what follows the blank, because that read could wait for ever. */
-    if (c == ' ' || c == '\t')
-        (void)fputs(
-            "Warning: --interactive=false cuts the password at its first blank. To keep the whole "
-            "line, leave the flag out and enter the password twice.\n",
-            stderr);
-    return arena_copy_str(&ctl->arena, bytes_of(word, len));
+    for (int c; (c = getchar()) != EOF && c != '\n';) {
+        if (c == '\0' || len == sizeof(line))
+            return ctl_fail(CTL_BAD_ARGS, "the password is too long, or holds a zero byte");
+        line[len++] = (char)c;
+    }
+    len -= len > 0 && line[len - 1] == '\r';
+    *ret_password = arena_copy_str(&ctl->arena, bytes_of(line, len));
+    return CTL_OK;
 }

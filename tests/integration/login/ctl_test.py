@@ -10,9 +10,11 @@ import signal
 import subprocess
 import sys
 import termios
+import types
 import urllib.request
 
 from harness.certificates import make_certificates
+from harness.client import try_post
 from harness.cluster import Cluster, debian_etcd
 from harness.programs import clean_environment, run
 from harness.waiting import PATIENCE_S, wait_for
@@ -124,15 +126,28 @@ def ways_to_log_in(ctl, member):
     assert "FailedPrecondition" not in errors and "permission denied" in errors, errors
 
 
-def weakened_passwords_are_reported(ctl):
-    for line, typed, warning in [
-        ("add empty --interactive=false", "\n", "is empty"), ("add colon:", "", "is empty"), ("add none --no-password", "", ""),
-        ("add bob --interactive=false", "two words\n", "first blank"), ("passwd bob --interactive=false", "", "is empty"),
-        ("passwd bob --interactive=false", "word\r\n", ""), ("passwd bob", "two words\n" * 2, ""),
-    ]:
-        said = run(*ctl.command, ROOT, "user", *line.split(), stdin=typed).stderr
-        assert warning in said and bool(said) == bool(warning), (line, said)
-    ctl("--user=bob:two words", "user", "get", "bob")
+def no_password_is_empty_or_cut(ctl):
+    member = types.SimpleNamespace(client=ctl.endpoints.split(",")[0])
+
+    def user(line, typed=""):
+        done = run(*ctl.command, ROOT, "user", *line.split(), stdin=typed, status=None)
+        return done.returncode, done.stderr
+
+    for name, line in ("empty", "add empty --interactive=false"), ("colon", "add colon:"):
+        code, said = user(line, "\n")
+        assert code == 0 and "only by certificate" in said, said
+        assert "no password user" in str(try_post(member, "auth/authenticate", {"name": name})), name
+    equal(user("add none --no-password"), (0, ""))
+    for line, typed in ("add bob", " five words in a row \nnext line\n"), ("passwd bob", "two words\r\n"), ("passwd bob", "no end"):
+        equal(user(line + " --interactive=false", typed), (0, ""))
+        ctl("--user=bob:" + typed.splitlines()[0], "user", "get", "bob")
+    for line, typed, refusal in [("add root:", "", "empty password"), ("add root --interactive=false", "\n", "empty password"),
+                                 ("passwd root --interactive=false", "", "empty password"),
+                                 ("passwd bob --interactive=false", "\n", "empty password"),
+                                 ("passwd bob --interactive=false", "no\0 end\n", "zero byte")]:
+        code, said = user(line, typed)
+        assert code and refusal in said, (line, said)
+    ctl("--user=bob:no end", "user", "get", "bob")
 
 
 def the_terminal_hides_the_password(ctl):
@@ -180,7 +195,7 @@ def main():
         calls_outlive_tokens(ctl, cluster.members[0])
         ways_to_log_in(ctl, cluster.members[0])
         the_terminal_hides_the_password(ctl)
-        weakened_passwords_are_reported(ctl)
+        no_password_is_empty_or_cut(ctl)
         auth_check_agrees_with_the_server(ctl)
         if len(sys.argv) > 2:  # etcd serves /v2/members only with --enable-v2
             assert "cluster is healthy" in ctl(ANN, "cluster-health")
