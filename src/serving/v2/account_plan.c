@@ -204,7 +204,10 @@ static struct v2_account_plan update(struct planner *self, const struct v2_accou
             return REFUSAL(self, 409, "auth: Revoking ungranted role %s for user %s", missing,
                            asked->name);
     }
-    if (!bytes_equal(json_of(self, &old), json_of(self, &account)))
+    /* Guides for etcd revoke the rights that its guest begins with, and ours never had. */
+    bool closes_guest = asked->kind == V2_ROLE && strcmp(asked->name, V2_GUEST_NAME) == 0 &&
+                        any_names(asked->revoke);
+    if (closes_guest || !bytes_equal(json_of(self, &old), json_of(self, &account)))
         return store(self, &account, 200);
     if (asked->kind == V2_ROLE)
         return REFUSAL(self, 400, "auth: Role not updated. Use grant/revoke to update the role.");
@@ -264,7 +267,10 @@ struct v2_account_plan v2_plan_auth_switch(const struct replica_view *view, stru
     if (enable && !exists(&self, V2_USER, V2_ROOT_NAME))
         return REFUSAL(&self, 409, "auth: No root user available, please create one");
     if (enable && !exists(&self, V2_ROLE, V2_GUEST_NAME)) {
-        const struct v2_account guest = v2_role_unlimited(V2_GUEST_NAME);
+        /* etcd gives it all rights, so that its `auth enable` keeps nobody out. */
+        const char *none[1] = {0};
+        const struct v2_account guest = {V2_ROLE, V2_GUEST_NAME,
+                                         .held = {[V2_READ] = {none}, [V2_WRITE] = {none}}};
         write_key(&self, v2_account_key(arena, V2_ROLE, guest.name), json_of(&self, &guest));
     }
     write_key(&self, V2_ENABLED_KEY, enable ? BYTES_LIT("true") : BYTES_NONE);

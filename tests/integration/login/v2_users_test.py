@@ -11,6 +11,7 @@ import re
 import sys
 
 from harness.cluster import Cluster, debian_etcd, debian_etcdctl
+from harness.programs import run
 
 from common import CHEAP_PASSWORDS, Etcdctl, ask, begin, equal
 
@@ -18,7 +19,8 @@ COMMANDS = """auth enable; user list; user add root:r; user add ann; user add bo
 role add team; role list; role get team; role get x; role grant team --path /t/* --rw
 role grant team --path /t/* --read; role grant team --path /one --write; role grant team --path a//b/ --read
 role grant team --path /a; role grant team --read; role revoke team --path /x --read; role grant x --path /a --read
-role get team; user grant ann --roles team; user grant ann --roles team; user grant ann; auth enable; user list
+role get team; user grant ann --roles team; user grant ann --roles team; user grant ann; role add guest
+role grant guest --path /* --rw; auth enable; user list
 -u root:r role revoke guest --path /* --write; set /t/a 1; -u ann set /t/a 1; -u ann:x get /t/a; get /t/a
 -u ann:typed set /two 1; -u ann:typed auth disable; -u root:r user remove root; -u root:r auth disable; auth disable
 user passwd ann; user get ann; user revoke ann --roles team; user remove ann; user remove ann; role remove team
@@ -111,9 +113,35 @@ def no_way_around_v3(member, ctl):
         if request.startswith("PUT keys"):
             assert_cut_off(stream)
     # The root of the v3 API has handed the nodes to the users of the v2 API, but not the members.
-    equal(ask(member, "PUT", "keys/t/a?value=6")[0], 200)
+    equal([ask(member, "PUT", "keys/t/a?value=6", user=user)[0] for user in (None, ROOT)], [401, 200])
     equal(ask(member, "GET", "members")[0], 200)
     equal(ask(member, "DELETE", "members/1", user=ROOT)[0], 401)
+
+
+def enabling_keeps_guests_out(program, flags, etcdctl):
+    """In etcd it gives guests all rights. Its guides then take these away, with either tool."""
+    with Cluster(program, flags=flags) as cluster:
+        member, = cluster.members
+        ask(member, "PUT", "auth/users/root", {"user": "root", "password": "r"})
+        ask(member, "PUT", "keys/k?value=1")
+        ask(member, "PUT", "auth/enable")
+        equal([ask(member, *request)[0] for request in (("GET", "keys/k"), ("PUT", "keys/k?value=2"))], [401, 401])
+
+        def role(tool, *words):
+            run(tool, "--endpoints=http://" + member.client, "--timeout=30s", "--total-timeout=30s", "-u", ROOT, "role", *words,
+                environment={"ETCDCTL_API": "2"})
+        for tool in etcdctl, debian_etcdctl():
+            for access in "--write", "--read", "--rw":
+                role(tool, "revoke", "guest", "--path=/*", access)
+        role(etcdctl, "grant", "guest", "--path=/*", "--read")
+        equal([ask(member, *request)[0] for request in (("GET", "keys/k"), ("PUT", "keys/k?value=2"))], [200, 401])
+        role(debian_etcdctl(), "remove", "guest")
+
+        ctl = Etcdctl(etcdctl, member.client)  # a new member would get all keys
+        add = "member", "add", "new", "--learner", "--peer-urls=http://127.0.0.1:1"
+        for words in add, ("member", "remove", "1"), ("member", "update", "1", add[-1]), ("member", "promote", "1"):
+            assert "needs --user root" in ctl.run(*words)[2], words
+        ctl("--user=" + ROOT, *add)
 
 
 def main():
@@ -128,6 +156,7 @@ def main():
                 equal(ask(ours, *request), ask(theirs, *request), request)
             stricter_than_etcd(ours)
             no_way_around_v3(ours, Etcdctl(sys.argv[1], ours.client))
+            enabling_keeps_guests_out(program, flags, sys.argv[1])
 
 
 if __name__ == "__main__":
