@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "conns/web_guard.h"
 #include "etcdserverpb.pb-c.h"
 #include "io/resources.h"
 #include "proxy/endpoint_sync.h"
@@ -50,10 +51,14 @@ static void call_begin(void *ctx, struct rpc_call *rpc)
 {
     struct proxy_conn *conn = ctx;
     const struct proxy_method *method = proxy_method_find(rpc_call_path(rpc));
-    bool is_hidden =
-        method && (method->flags & PROXY_NAMES_ANY) && conn->proxy->config.namespace.len;
-    if (!method || is_hidden || conn->pages_only) {
+    if (!method || conn->pages_only) {
         rpc_call_finish_unknown(rpc, false);
+        return;
+    }
+    if ((method->flags & PROXY_UNCONFINED) && conn->proxy->config.namespace.len) {
+        rpc_call_finish(
+            rpc, GRPC_UNIMPLEMENTED,
+            BYTES_LIT("grpc-proxy: this call would reach beyond --namespace; send it to a member"));
         return;
     }
     struct caller *caller = caller_of(rpc, conn->last_caller);
@@ -130,7 +135,8 @@ static void unreserve(void *ctx, struct rpc_call *rpc, size_t len)
 static void http_request(void *ctx, struct http_exchange *exchange, struct bytes body)
 {
     const struct proxy_conn *conn = ctx;
-    proxy_pages_serve(LIST_ENTRY(conn->proxy, struct grpc_proxy, context)->pages, exchange);
+    if (!web_guard_refuse(exchange, &conn->base.socket))
+        proxy_pages_serve(LIST_ENTRY(conn->proxy, struct grpc_proxy, context)->pages, exchange);
 }
 
 static void http_closed(void *ctx, struct http_exchange *exchange, bool complete)

@@ -11,7 +11,7 @@ enum proxy_method_flag {
     PROXY_WRITES_ANY = 1 << 2,  /* may change the answer to any range */
     PROXY_STREAMS = 1 << 3,     /* has many responses */
     PROXY_WAITS = 1 << 4,       /* may wait for another call of the same client */
-    PROXY_NAMES_ANY = 1 << 5,   /* its answer may name any key, so a namespace hides the method */
+    PROXY_UNCONFINED = 1 << 5,  /* leads to any key or lease, so a namespace hides the method */
 };
 
 struct proxy_method {

@@ -1,6 +1,8 @@
 #include "proxy/namespace.h"
 
 #include "etcdserverpb.pb-c.h"
+#include "v3electionpb.pb-c.h"
+#include "v3lockpb.pb-c.h"
 #include "wire/binary.h"
 #include "wire/decode.h"
 #include "wire/encode.h"
@@ -59,7 +61,9 @@ static void add_prefix(const struct walk *self, ProtobufCBinaryData *key)
 {
     size_t len = self->prefix.len + key->len;
     uint8_t *whole = arena_alloc_bytes(self->arena, len);
-    memcpy(mempcpy(whole, self->prefix.data, self->prefix.len), key->data, key->len);
+    memcpy(whole, self->prefix.data, self->prefix.len);
+    if (key->len)
+        memcpy(whole + self->prefix.len, key->data, key->len);
     *key = field_of_bytes(bytes_of(whole, len));
 }
 
@@ -67,6 +71,9 @@ static void enter(const struct walk *self, ProtobufCMessage *message)
 {
     ProtobufCBinaryData *key = field_named(message, "key");
     ProtobufCBinaryData *end = field_named(message, "range_end");
+    ProtobufCBinaryData *name = field_named(message, "name"); /* of a lock or an election */
+    if (name)
+        add_prefix(self, name);
     if (!key)
         return;
     /* A member refuses the empty key of a put or a get. Where it might not, the key must not stay
@@ -108,6 +115,11 @@ static void leave(const struct walk *self, ProtobufCMessage *message)
 {
     if (message->descriptor == &mvccpb__key_value__descriptor) {
         (void)cut_prefix(self, &((Mvccpb__KeyValue *)message)->key);
+    } else if (message->descriptor == &v3lockpb__lock_response__descriptor) {
+        (void)cut_prefix(self, &((V3lockpb__LockResponse *)message)->key);
+    } else if (message->descriptor == &v3electionpb__leader_key__descriptor) {
+        (void)cut_prefix(self, &((V3electionpb__LeaderKey *)message)->name);
+        (void)cut_prefix(self, &((V3electionpb__LeaderKey *)message)->key);
     } else if (message->descriptor == &etcdserverpb__lease_time_to_live_response__descriptor) {
         Etcdserverpb__LeaseTimeToLiveResponse *lease = (void *)message;
         size_t kept = 0;

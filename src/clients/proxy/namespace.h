@@ -7,10 +7,10 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-/* Moves the keys of a KV request or a WatchCreateRequest under the prefix, in place. Other messages
- * are left alone, and so are all if the prefix is empty. */
+/* Moves the keys and names of a request of KV, Lock or Election, or of a WatchCreateRequest, under
+ * the prefix, in place. Other messages are left alone, and so are all if the prefix is empty. */
 void namespace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena);
-/* Takes the prefix off the keys of a response of KV, Watch or LeaseTimeToLive. Keys of a lease that
+/* Takes the prefix off the keys of their responses, and of LeaseTimeToLive's. Keys of a lease that
  * lie outside the prefix are left out. Fails: as wire_decode. */
 MUST err namespace_leave(struct bytes prefix, const ProtobufCMessageDescriptor *descriptor,
                          struct arena *arena, struct bytes *response);

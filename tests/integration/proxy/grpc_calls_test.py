@@ -95,6 +95,33 @@ def namespace(etcd):
         assert get(direct, *ALL) == outside
 
 
+def namespaces_share_nothing(etcd):
+    lock, election = "/v3lockpb.Lock/", "/v3electionpb.Election/"
+    with Cluster(etcd) as cluster, Proxy(cluster, "--namespace=a/") as one, Proxy(cluster, "--namespace=b/") as other:
+        sides, direct = {1: Side(one.client), 2: Side(other.client)}, Side(cluster.endpoints())
+        leaders = {}
+        for lease, side in sides.items():
+            grant(side, lease)
+            for name in b"/job", b"":
+                assert number_of(side.must(lock + "Lock", field(1, name) + field(2, lease)), 2) == b"%s/%d" % (name, lease)
+            leaders[lease] = number_of(side.must(election + "Campaign", field(1, b"e") + field(2, lease) + field(3, b"v")), 2)
+            assert (number_of(leaders[lease], 1), number_of(leaders[lease], 2)) == (b"e", b"e/%d" % lease)
+            side.must(election + "Proclaim", field(1, leaders[lease]) + field(2, b"of %d" % lease))
+        for lease, side in sides.items():
+            observed = next(side.channel.unary_stream(election + "Observe")(field(1, b"e"), timeout=60))
+            for answer in observed, side.must(election + "Leader", field(1, b"e")):
+                assert values_of(answer) == {b"e/%d" % lease: b"of %d" % lease}
+
+        side = sides[1]
+        for key in b"b//job/2", b"/job/1", b"/1":
+            side.must(lock + "Unlock", field(1, key))
+        side.must(election + "Resign", field(1, leaders[1]))
+        assert "no leader" in str(side.call(election + "Leader", field(1, b"b/e"))[1])
+        assert set(get(direct, *ALL)) == {b"b//job/2", b"b//2", b"b/e/2"}
+        for path in ("Maintenance/Snapshot", "Lease/LeaseLeases", "Cluster/MemberAdd", "Cluster/MemberUpdate"):
+            assert "beyond --namespace" in str(side.call("/etcdserverpb." + path, b"")[1]), path
+
+
 def renewals(etcd):
     """Answers keep the order of the requests. Requests for one lease share renewals."""
     with Cluster(etcd) as cluster, Proxy(cluster) as proxy:
@@ -246,5 +273,6 @@ def pages(etcd):
 
 
 if __name__ == "__main__":
-    leave(run_cases([cache, large_answers, namespace, renewals, slow_client, abandoned_uploads, unread_answers_in_a_container,
-                     other_services, ordering, registration, auto_sync, pages], sys.argv[1], only=sys.argv[2:]))
+    leave(run_cases([cache, large_answers, namespace, namespaces_share_nothing, renewals, slow_client, abandoned_uploads,
+                     unread_answers_in_a_container, other_services, ordering, registration, auto_sync, pages],
+                    sys.argv[1], only=sys.argv[2:]))

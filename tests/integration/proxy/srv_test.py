@@ -90,6 +90,8 @@ def clients(etcd):
         assert must_ctl(etcd, "--endpoints", near.endpoints(), "get", "a") == "a\nnear\n"
         done = ctl(etcd, DOMAIN, "--insecure-discovery=false", "--endpoints", far.endpoints(), "get", "a")
         assert not done.stdout and 'ignoring discovered insecure endpoint "http://host.' in done.stderr, done
+        done = ctl(etcd, DOMAIN, "--cacert=" + CA.file, "--endpoints", "http://" + far.endpoints(), "get", "a")
+        assert not done.stdout and "ignoring discovered insecure endpoint" in done.stderr, done
         done = ctl(etcd, DOMAIN, "--insecure-discovery", "--timeout=60s", "--total-timeout=60s", "set", "a", "b",
                    environment={"ETCDCTL_API": "2"})
         assert done.stdout == "b\n", done
