@@ -290,7 +290,7 @@ const char *tls_socket_failure(const struct io_socket *socket)
     if (!engine || !engine->ssl)
         return engine ? engine->remote.failure : NULL;
     if (atomic_load(&engine->remote.revoked))
-        return "tls: the other side's certificate has been revoked";
+        return "tls: the other side's certificate has been revoked, or its CA removed";
     if (engine->remote.failure)
         return engine->remote.failure;
     if (err_is(socket->error, ERR_TIMED_OUT))

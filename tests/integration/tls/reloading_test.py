@@ -84,10 +84,28 @@ def revocation_ends_connections():
             assert innocent.ask(*PUT)[0] == 200
 
 
+def removal_of_an_authority_ends_connections():
+    files, dropped, root = changeable(), Cert("dropped"), Cert("root")
+    middle = Cert("middle", root, ca=True)
+    write(files["trusted_ca_file"], CA.pem + dropped.pem + middle.pem)
+    victim = Cert("victim", dropped)
+    write(victim.file, victim.pem + CA.pem)  # to show a trusted certificate beside its own does not help
+    with Server(**files) as server:
+        innocent, moved, watcher = (Https(server.at["client"], cert) for cert in (USER, Cert("moved", middle), victim))
+        assert innocent.ask()[0] == moved.ask()[0] == 200
+        watcher.request("POST", "/v3/watch", '{"create_request":{"key":"aw=="}}')
+        events = watcher.getresponse()
+        has(events.readline().decode(), "created")
+        os.replace(file_of(CA.pem + root.pem), files["trusted_ca_file"])
+        assert events.fp.read().strip() == b""
+        assert innocent.ask(*PUT)[0] == moved.ask(*PUT)[0] == 200
+
+
 def hundred_exchanges():
     """Each round brings a new authority and new certificates, while clients write and connect."""
     files, over, connecting = changeable(), threading.Event(), threading.Lock()
-    user = USER
+    user, lasting = USER, Cert("lasting authority")
+    write(files["trusted_ca_file"], lasting.pem + CA.pem)
     with Server(**files) as server, ThreadPoolExecutor() as pool:
         address = server.at["client"]
 
@@ -100,7 +118,7 @@ def hundred_exchanges():
                 with connecting:
                     assert Https(address, user, None).ask(*PUT)[0] == 200
 
-        first = Https(address)
+        first = Https(address, Cert("user", lasting))
         assert first.ask()[0] == 200
         loads = [pool.submit(on_one_connection, first), pool.submit(on_new_connections)]
         try:
@@ -108,14 +126,14 @@ def hundred_exchanges():
             for turn in range(100):
                 ca = Cert("authority")
                 own, newcomer = Cert("server %d" % turn, ca, ["127.0.0.1"]), Cert("user", ca)
-                write(files["trusted_ca_file"], old.pem + ca.pem)
+                write(files["trusted_ca_file"], lasting.pem + old.pem + ca.pem)
                 write(files["cert_file"], own.pem)
                 write(files["key_file"], own.key_pem)
                 # Without a handshake here, the member might first look at the file when the next write has emptied it.
                 assert Https(address, newcomer, ca).ask(*PUT)[0] == 200
                 with connecting:
                     former, user = user, newcomer
-                write(files["trusted_ca_file"], ca.pem)
+                write(files["trusted_ca_file"], lasting.pem + ca.pem)
                 assert Https(address, user, ca).ask(*PUT)[0] == 200
                 has(outcome(address, former, ca), "UNKNOWN_CA")
                 old = ca
@@ -141,5 +159,5 @@ def expiry_is_announced():
         assert len(server.lines("certificate expires soon")) == 1
 
 
-main(bad_files_change_nothing, links_are_followed, revocation_ends_connections, hundred_exchanges,
-     expiry_is_announced)
+main(bad_files_change_nothing, links_are_followed, revocation_ends_connections, removal_of_an_authority_ends_connections,
+     hundred_exchanges, expiry_is_announced)
