@@ -26,7 +26,6 @@ data:
   ETCD_PEER_CLIENT_CERT_AUTH: "true"
   ETCD_PEER_KEY_FILE: /etc/etcd/tls/member-peer.key
   ETCD_PEER_TRUSTED_CA_FILE: /etc/etcd/tls/peer-ca.crt
-  ETCD_STRICT_GUARDS: "true"
   ETCD_TRUSTED_CA_FILE: /etc/etcd/tls/ca.crt
   # For `kubectl exec etcd-0 -- etcdctl ...`.
   ETCDCTL_ENDPOINTS: https://127.0.0.1:2379
@@ -105,6 +104,8 @@ spec:
           env:
             # An empty member then rejoins under a new ID, and never bootstraps while another one is silent.
             - {name: ETCD_AUTO_REPAIR, value: all}
+            - {name: ETCD_CLIENT_CRL_FILE, value: /etc/etcd/tls/ca.crl}
+            - {name: ETCD_PEER_CRL_FILE, value: /etc/etcd/tls/peer-ca.crl}
             - {name: ETCD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: ETCD_INITIAL_CLUSTER_TOKEN, value: "$(NAMESPACE)"}

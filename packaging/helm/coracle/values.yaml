@@ -36,7 +36,6 @@ rollout: true
 settings:
   ETCD_AUTO_COMPACTION_RETENTION: 1h
   ETCD_AUTO_REPAIR: all
-  ETCD_STRICT_GUARDS: "true"
 
 # Each member's volume.
 storage:
@@ -63,7 +62,7 @@ tls:
 auth:
   # Adds root and the following, and enables authentication. The chart never disables it.
   enabled: false
-  # Also deletes the users, roles and permissions that are not listed here.
+  # Also deletes the roles and permissions that are not listed here, and such users that the chart has not created.
   prune: false
   # app: [{access: readwrite, prefix: /app/}]
   roles: {}
@@ -77,6 +76,8 @@ archive:
   secret: ""
   # A Secret that is mounted at /etc/etcd/archive, for BACKUP_KEY_FILE and AWS_CA_BUNDLE.
   filesSecret: ""
+  # The archiver's own service account, so that only it has a web identity that may delete backups.
+  serviceAccountName: ""
   # A volume in place of S3: the size of a new claim, or the name of an existing one.
   volume: {size: "", className: "", accessMode: ReadWriteOnce, claim: ""}
   keep: 7d

@@ -79,6 +79,22 @@ def asks_a_users_issuer_for_no_new_name(chart):
         "etcd", "etcd.ns", "etcd.ns.svc", "etcd.ns.svc.cluster.local"}
 
 
+def the_manuals_installation_has_authentication(chart):
+    def is_on(*flags):
+        items = yaml.safe_load_all(template(chart, "replicas=3", *flags).stdout)
+        return next(item["data"]["AUTH"] for item in items if "AUTH" in item.get("data", {})) == "true"
+    with tempfile.NamedTemporaryFile("w") as values:
+        print(re.search(r"```yaml\n(.*?)```", (foreign.ROOT / "docs/deploying/helm.md").read_text(), re.S)[1], file=values, flush=True)
+        assert is_on("-f", values.name) and not is_on()
+
+
+def only_the_archiver_gets_its_service_account(chart):
+    text = template(chart, EVERY_POD + ",pod.serviceAccountName=reader,archive.serviceAccountName=writer").stdout
+    pods = [(item["kind"], item["spec"]["template"]["spec"]) for item in yaml.safe_load_all(text) if "template" in item.get("spec", {})]
+    assert {(kind, pod["serviceAccountName"], pod["serviceAccount"]) for kind, pod in pods} == {
+        ("StatefulSet", "reader", "reader"), ("Job", "reader", "reader"), ("Deployment", "writer", "writer")}
+
+
 def an_upgrade_renders_as_an_install(chart):
     assert template(chart, EVERY_POD).stdout == template(chart, EVERY_POD, "--is-upgrade").stdout
 
@@ -132,5 +148,6 @@ if __name__ == "__main__":
         run_cases([refuses_mistakes, a_name_stays_text, a_digest_pins_every_image, asks_a_users_issuer_for_no_new_name,
                    an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password, an_undo_may_name_a_pod,
                    long_names_give_valid_labels, old_values_still_render, only_a_rolling_upgrade_may_not_skip_a_release,
-                   a_line_break_is_refused_only_for_a_new_root],
+                   a_line_break_is_refused_only_for_a_new_root, the_manuals_installation_has_authentication,
+                   only_the_archiver_gets_its_service_account],
                   run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())

@@ -58,11 +58,12 @@ def manages_users():
             release.put_secret("alice", {"password": password})
             release.upgrade()
             assert as_app(release, "--user=alice:" + password.strip(), "put", "--", ODD_PREFIX + "key", "value") == "OK\n"
+        release.ctl("user add bob --no-password")
         release.upgrade(auth=yaml.safe_load(EXAMPLE)["auth"])
-        assert release.ctl("user list").split() == ["alice", "app", "root"] and as_app(release, "get", "/none") == ""
+        assert release.ctl("user list").split() == ["app", "bob", "root"] and as_app(release, "get", "/none") == ""
         release.ctl("user grant-role app root")
         release.upgrade("--set auth.prune=true")
-        assert release.ctl("user list").split() == release.ctl("role list").split() == ["app", "root"]
+        assert release.ctl("user list").split() == ["app", "root"] and release.ctl("role list").split() == ["app", "helm:app", "root"]
         assert "permission denied" in as_app(release, "get", "/other")
         assert "permission denied" in as_app(release, "put", "--", ODD_PREFIX, "value")
         assert as_app(release, "put", "/app/key", "kept") == "OK\n"

@@ -1,4 +1,4 @@
-"""The commands of etcdctl that give a cluster the wanted users. Other users are left alone."""
+"""The commands of etcdctl that give a cluster the wanted users. Users that others have created are left alone."""
 import base64
 from typing import Any, Iterator, List, Mapping, Tuple
 
@@ -6,6 +6,9 @@ from .etcdctl import Etcdctl
 
 ACCESS = ("read", "write", "readwrite")  # in the order of authpb.Permission.Type
 ADD_ROOT = ("user", "add", "root", "--interactive=false")
+# The empty role ansible:USER says that a playbook has created the user for the inventory. It lies in the cluster, so a
+# backup holds it too. It comes first and goes last, because a play may be interrupted between the two.
+MARK = "ansible:"
 Command = Tuple[str, ...]
 
 
@@ -27,11 +30,16 @@ def commands(etcdctl: Etcdctl, wanted: Mapping[str, Any]) -> Iterator[Command]:
     """The commands are the same whether or not the caller runs them."""
     users = set(etcdctl.ask_json("user", "list").get("users", []))
     roles = set(etcdctl.ask_json("role", "list").get("roles", []))
-    for name, rights in wanted.items():
+    unlisted = sorted({role[len(MARK):] for role in roles if role.startswith(MARK)} - {"root", *wanted})
+    for name, rights in {**wanted, **dict.fromkeys(unlisted, "absent")}.items():
         if rights == "absent":
             if name in users:
                 yield "user", "delete", name
+            if MARK + name in roles:
+                yield "role", "delete", MARK + name
             continue
+        if name not in users and MARK + name not in roles and name != "root" and not name.endswith("-backup"):
+            yield "role", "add", MARK + name
         if name not in users:
             yield ADD_ROOT if name == "root" else ("user", "add", name, "--no-password")
         role = "root" if rights == "root" else name

@@ -69,6 +69,8 @@ def questions(cluster: Cluster) -> list[Result]:
     lost = {name for member in members for name in dropped_settings(member)}
     if any(each.startswith("close") for m in members for each in m.survey.firewall):
         lost.add("rules of the firewall")
+    if not cluster.by_hand and any(each.startswith("user delete") for m in members for each in m.survey.user_commands):
+        lost.add("users")
     if lost and cluster.plan["unknown"]:
         unknown = " ".join(cluster.plan["unknown"])
         found += question(cluster, f"{unknown} The hosts would lose {', '.join(sorted(lost))}.")

@@ -86,7 +86,7 @@ def lasting_settings(member: Member) -> dict[str, Any]:
 def etcd_conf(cluster: Cluster, member: Member) -> str:
     record = cluster.record
     lasting = lines(lasting_settings(member))
-    # Only a restart closes the connections that a dropped CA has admitted.
+    # Up to 0.9.0, only a restart closes the connections that a dropped CA has admitted.
     digest = hashlib.sha256(f"{lasting}{record.generation_from(OLD_DROPPED)}".encode()).hexdigest()
     if record.initial_cluster and not member.is_replica:
         first_start = {"ETCD_INITIAL_CLUSTER": record.initial_cluster, "ETCD_INITIAL_CLUSTER_TOKEN": record.token}

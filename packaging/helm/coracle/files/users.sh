@@ -1,11 +1,28 @@
 # shellcheck shell=sh
 # templates/jobs.yaml appends the calls. Each can be repeated, also by two Jobs at once.
 
-# etcdctl would take only the first word, and bcrypt takes 72 bytes.
+# A blank or a second line is usually a slip in the Secret, and bcrypt takes 72 bytes.
 check_password() {
     [ "$(wc -w <"/etc/etcd/passwords/$1")" = 1 ] || (fail "the password of $1 is missing, is empty or has a blank") || return
     [ "$(tr -d '[:space:]' <"/etc/etcd/passwords/$1" | wc -c)" -le 72 ] || can_log_in "$1" 2>/dev/null ||
         (fail "the password of $1 is longer than 72 bytes")
+}
+
+# The empty role helm:USER says that the chart has created the user. It lies in the cluster, so it needs no `lookup`,
+# and a backup holds it too. It comes first and goes last, because the Job may be killed between the two.
+mark_new_user() {
+    [ "$1" = root ] || ! etcdctl user get "$1" 2>&1 | grep -q 'user name not found' || add role "helm:$1"
+}
+
+delete_unlisted_users() { # the names that stay
+    etcdctl role list >/tmp/roles
+    etcdctl user list >/tmp/users
+    sed -n 's/^helm://p' /tmp/roles >/tmp/names
+    while read -r name; do
+        ! is_among "$name" "root $1" || continue
+        ! grep -qxF -- "$name" /tmp/users || etcdctl user delete -- "$name"
+        etcdctl role delete "helm:$name"
+    done </tmp/names
 }
 
 add_user_with_password() {
@@ -76,6 +93,7 @@ try_root_login() {
 prune() { # user or role, the names that stay
     etcdctl "$1" list >/tmp/names
     while read -r name; do
+        case $1/$name in role/helm:*) continue ;; esac
         is_among "$name" "root $2" || etcdctl "$1" delete -- "$name"
     done </tmp/names
 }

@@ -88,11 +88,15 @@ spec:
     - {name: {{ quote . }}}
     {{- end }}
   {{- end }}
-  {{- with $values.pod }}
+  {{- $pod := deepCopy ($values.pod | default dict) }}
+  {{- with and (eq (last .) "-archive") $values.archive.serviceAccountName }}
+  {{- $_ := set $pod "serviceAccountName" . }}
+  {{- end }}
+  {{- with $pod }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
   {{- /* Kubernetes copies the name to this field, and would keep it if a change removed only the other. */}}
-  {{- with ($values.pod).serviceAccountName }}
+  {{- with $pod.serviceAccountName }}
   serviceAccount: {{ quote . }}
   {{- end }}
 {{- end }}

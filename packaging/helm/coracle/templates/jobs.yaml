@@ -32,7 +32,7 @@ etcdctl role grant-permission --prefix -- {{ $role }} {{ .access }} '{{ replace 
 {{- end }}
 {{- end }}
 {{- range $name, $user := $auth.users }}
-{{ if $user.password }}add_user_with_password {{ $name }}{{ else }}add user {{ $name }} --no-password{{ end }} || failed=yes
+mark_new_user {{ $name }} && {{ if $user.password }}add_user_with_password {{ $name }}{{ else }}add user {{ $name }} --no-password{{ end }} || failed=yes
 {{- range $user.roles }}
 etcdctl user grant-role {{ $name }} {{ . }} || failed=yes
 {{- end }}
@@ -56,6 +56,10 @@ withdraw_restored_password {{ $name }} "${HAD_PASSWORD_{{ $hash }}:-}" || failed
 [ {{ .Release.Revision }} -ge "${LAST_REVISION:-0}" ] || HAD_PASSWORDS=
 {{- range $name, $user := $auth.users }}
 {{ if not $user.password }}withdraw_password {{ $name }}{{ end }}
+{{- end }}
+{{- /* Not without auth.enabled, which an upgrade that has forgotten its values file lacks too. */}}
+{{- if $auth.enabled }}
+delete_unlisted_users '{{ keys ($auth.users | default dict) | sortAlpha | join " " }}'
 {{- end }}
 {{- if and $auth.enabled $auth.prune }}
 prune user '{{ keys $auth.users | sortAlpha | join " " }}'
