@@ -73,7 +73,7 @@ static bool refuse_stranger(struct request *request, const struct page *page)
         return false;
     if (verdict != WEB_PASSES)
         audit_refusal(request, NULL, ERR_PERMISSION_DENIED);
-    if (verdict == WEB_FOREIGN_ORIGIN)
+    if (verdict == WEB_FOREIGN_ORIGIN && is_listed)
         pages_answer(
             request, 403, PAGE_TEXT_PLAIN,
             BYTES_LIT("web pages of this origin may not call etcd; name it with --cors\n"));

@@ -11,6 +11,6 @@ process_tests += [
 ]
 foreach version, tier : etcd_tiers
   process_tests += [
-    ['auth-with-etcd-' + version, tier, [files('with_etcd_test.py'), etcd_exe, etcdutl_exe, version]],
+    ['auth-with-etcd-' + version, tier, [files('with_etcd_test.py'), etcd_exe, etcdutl_exe, disk_fault, version]],
   ]
 endforeach

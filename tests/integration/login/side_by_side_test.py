@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Random users, roles and requests go to our member and to etcd 3.7. All answers must be equal."""
 import argparse
+import base64
 import collections
+import json
 import random
 import tempfile
 
@@ -15,6 +17,7 @@ from common import CHEAP_PASSWORDS
 USERS = ["root", "ann", "bob", "zoë"]
 ROLES = ["r1", "r2", "r3", "zone"]
 KEYS = [b"\0", b"a", b"a\0", b"ab", b"b", b"c", b"d", b"\xff"]
+ADMINISTRATIVE = ("User", "Role", "AuthEnable", "AuthDisable")
 # With more than 12 permissions in a role, etcd's order among those with equal keys is arbitrary.
 GRANTS_MAX = 12
 
@@ -167,6 +170,10 @@ class Side:
             self.tokens[message["name"]] = answer.message["token"]
         return answer._replace(message=comparable(answer.message))
 
+    def has_old_jwt(self, caller):
+        claims = json.loads(base64.urlsafe_b64decode(self.tokens[caller].split(".")[1] + "=="))
+        return claims["revision"] < int(self.door.must("AuthStatus")["authRevision"])
+
 
 def compare(ours, theirs, requests, count):
     seen = collections.Counter()
@@ -174,7 +181,10 @@ def compare(ours, theirs, requests, count):
     for number in range(count):
         repeated = bool(planned)
         caller, method, message = request = planned.pop() if planned else requests.next()
-        got, expected = ours.ask(*request), theirs.ask(*request)
+        got = ours.ask(*request)
+        # Only etcd lets an old JWT administer (docs/reference/differences.md).
+        differs = got.text.endswith("is old") and method.startswith(ADMINISTRATIVE) and theirs.has_old_jwt(caller)
+        expected = got if differs else theirs.ask(*request)
         assert got == expected, "request %d: %s\n  ours: %s\netcd's: %s" % (number, request, got, expected)
         seen[got.text or "ok"] += 1
         if got.code == 0:

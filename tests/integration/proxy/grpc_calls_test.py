@@ -102,7 +102,7 @@ def namespaces_share_nothing(etcd):
         leaders = {}
         for lease, side in sides.items():
             grant(side, lease)
-            for name in b"/job", b"":
+            for name in b"job", b"":
                 assert number_of(side.must(lock + "Lock", field(1, name) + field(2, lease)), 2) == b"%s/%d" % (name, lease)
             leaders[lease] = number_of(side.must(election + "Campaign", field(1, b"e") + field(2, lease) + field(3, b"v")), 2)
             assert (number_of(leaders[lease], 1), number_of(leaders[lease], 2)) == (b"e", b"e/%d" % lease)
@@ -113,11 +113,11 @@ def namespaces_share_nothing(etcd):
                 assert values_of(answer) == {b"e/%d" % lease: b"of %d" % lease}
 
         side = sides[1]
-        for key in b"b//job/2", b"/job/1", b"/1":
+        for key in b"b/job/2", b"job/1", b"/1":
             side.must(lock + "Unlock", field(1, key))
         side.must(election + "Resign", field(1, leaders[1]))
         assert "no leader" in str(side.call(election + "Leader", field(1, b"b/e"))[1])
-        assert set(get(direct, *ALL)) == {b"b//job/2", b"b//2", b"b/e/2"}
+        assert set(get(direct, *ALL)) == {b"b/job/2", b"b//2", b"b/e/2"}
         for path in ("Maintenance/Snapshot", "Lease/LeaseLeases", "Cluster/MemberAdd", "Cluster/MemberUpdate"):
             assert "beyond --namespace" in str(side.call("/etcdserverpb." + path, b"")[1]), path
 

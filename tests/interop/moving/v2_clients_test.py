@@ -63,7 +63,7 @@ def add_users(ours, theirs):
     change(ours, "PUT", "enable")
     change(ours, "DELETE", "enable")
     change(theirs, "PUT", "enable")
-    change(ours, "PUT", "roles/guest", role="guest", grant={"kv": {"write": ["/load/*", "/t/*"]}},
+    change(ours, "PUT", "roles/guest", role="guest", grant={"kv": {"read": ["/*"], "write": ["/load/*", "/t/*"]}},
            revoke={"kv": {"write": ["/*"]}})
     for listing in ("/v2/auth/users", "/v2/auth/roles"):
         assert ours.http("GET", listing, headers=ROOT) == theirs.http("GET", listing, headers=ROOT)
