@@ -60,10 +60,11 @@ def add_users(ours, theirs):
     change(ours, "PUT", "roles/app", role="app", permissions={"kv": {"read": ["/app/*"], "write": ["/app/*"]}})
     change(theirs, "PUT", "users/app", user="app", password="pw")
     change(ours, "PUT", "users/app", user="app", grant=["app"])
+    change(ours, "PUT", "roles/guest", role="guest", permissions={"kv": {"read": ["/*"], "write": ["/*"]}})  # for the load
     change(ours, "PUT", "enable")
     change(ours, "DELETE", "enable")
     change(theirs, "PUT", "enable")
-    change(ours, "PUT", "roles/guest", role="guest", grant={"kv": {"read": ["/*"], "write": ["/load/*", "/t/*"]}},
+    change(ours, "PUT", "roles/guest", role="guest", grant={"kv": {"write": ["/load/*", "/t/*"]}},
            revoke={"kv": {"write": ["/*"]}})
     for listing in ("/v2/auth/users", "/v2/auth/roles"):
         assert ours.http("GET", listing, headers=ROOT) == theirs.http("GET", listing, headers=ROOT)
@@ -114,6 +115,7 @@ def rolling(args):
         cluster.swap(first, cluster.ours)
         check_users(first)
         load.finish()
+        cluster.password = "pw"  # only the v2 root may add a member
         assert nodes.items() <= cluster.add(cluster.ours).v2_nodes(*INDICES).items()
         cluster.facts(cluster.settle())
 
