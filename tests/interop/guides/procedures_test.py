@@ -32,6 +32,11 @@ def peer_tls(authority, trusted=None):
             "--peer-trusted-ca-file", trusted or authority.file]
 
 
+def peer_tls_before_https():
+    """--peer-client-cert-auth would stop the start without an https URL. With one, the CA file does the same job."""
+    return [flag for flag in peer_tls(Cert("authority")) if flag != "--peer-client-cert-auth"]
+
+
 def fill(stage):
     """Until a member that is down needs a snapshot. We keep entries for as long as their file."""
     leader = stage.leader()
@@ -48,7 +53,7 @@ def fill(stage):
 
 def https_after_all_updates(etcd):
     """CoreOS's guide: certificates, then all updates, and only then the restarts."""
-    with Stage(etcd, *peer_tls(Cert("authority"))) as stage:
+    with Stage(etcd, *peer_tls_before_https()) as stage:
         for member in stage.members:
             stage.update(member, with_https(member.peer_url))
         added = stage.call(stage.members[0], "cluster/member/add", {"peerURLs": [unused_url()], "isLearner": True}, NOT_YET)
@@ -253,7 +258,7 @@ def silent_url_by_mistake(etcd):
 
 
 def https_in_turn_and_back(etcd):
-    with Stage(etcd, *peer_tls(Cert("authority"))) as stage:
+    with Stage(etcd, *peer_tls_before_https()) as stage:
         plain = dict(stage.listed)
         for urls in {member: with_https(url) for member, url in plain.items()}, plain:
             for member in stage.members:
