@@ -23,8 +23,8 @@ static const struct flag common_flags[] = {
     STRING_FLAG(O, discovery_srv_name, "discovery-srv-name", "", "suffix of the SRV service names"),
     BOOL_FLAG(O, insecure_discovery, "insecure-discovery",
               "use SRV records without proof that their targets belong to the domain"),
-    BOOL_FLAG(O, strict_guards, "strict-guards",
-              "refuse to start if a security setting has no effect"),
+    {"strict-guards", 0, FLAG_BOOL, "true", offsetof(O, strict_guards),
+     "refuse to start if a security setting has no effect"},
     {0},
 };
 #undef O

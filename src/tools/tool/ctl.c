@@ -250,12 +250,20 @@ const char *ctl_connection_flags(struct ctl *self)
     return text;
 }
 
+static bool asks_for_tls(const struct ctl_options *o)
+{
+    return o->cert[0] || o->key[0] || o->cacert[0] || o->insecure_skip_tls_verify ||
+           !o->insecure_transport;
+}
+
 int ctl_check(struct ctl *self)
 {
     const struct ctl_options *o = &self->options;
     const char *why = NULL;
+    /* Whoever can forge a record must not be able to turn TLS off. */
+    bool may_be_plain = o->insecure_discovery && !asks_for_tls(o);
     if (o->discovery_srv[0] &&
-        !err_ok(srv_endpoints_find(o->discovery_srv, o->discovery_srv_name, o->insecure_discovery,
+        !err_ok(srv_endpoints_find(o->discovery_srv, o->discovery_srv_name, may_be_plain,
                                    &self->arena, &self->options.endpoints, &why)))
         return ctl_fail(CTL_ERROR, "%s", why);
     return ctl_format_take(self);
@@ -310,8 +318,7 @@ int ctl_tls(struct ctl *self)
                                           .skip_server_verify = o->insecure_skip_tls_verify};
     bool by_domain = settings.server_name[0] && o->endpoints.count &&
                      bytes_has_prefix(bytes_str(o->endpoints.items[0]), BYTES_LIT("https:"));
-    bool wanted = o->cert[0] || o->key[0] || o->cacert[0] || o->insecure_skip_tls_verify ||
-                  !o->insecure_transport || by_domain;
+    bool wanted = asks_for_tls(o) || by_domain;
     struct tls_refusal refusal;
     if (self->tls || !wanted || err_ok(tls_context_new(&settings, &self->tls, &refusal)))
         return CTL_OK;

@@ -1,22 +1,24 @@
 """Authentication in a cluster of etcd and ours, and in data that moves from one to the other.
 
-    with_etcd_test.py ETCD ETCDUTL VERSION
+    with_etcd_test.py ETCD ETCDUTL DISK_FAULT VERSION
 """
 import os
 import random
 import shutil
-import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import foreign
 from harness.cluster import Cluster, http_get
+from harness.faults import SYNC, Fault
 from harness.programs import run
 from harness.raw import field, fields, number_of
 from harness.verdict import leave
 from harness.waiting import wait_for
 
 from callers import DENIED, FLAGS, READ, READWRITE, WRITE, Caller, check_team, expect, lock_up, log_start, message, move_leader
+
+PENDING = "etcd_server_proposals_pending"
 
 
 def wait_version(member, version):
@@ -62,9 +64,10 @@ def checks_that_etcd_has_changed(ours, theirs, version):
     with Cluster([ours, theirs], flags=FLAGS + ["--auth-token=jwt,sign-method=HS256,priv-key=" + __file__]) as cluster:
         own, other = cluster.members
         wait_version(own, version)
+        Caller(own).add_user("team", (READWRITE, "team/", "team0"))
         outdated = lock_up(own)
         lease = outdated.lease("leased")
-        outdated.add_user("team", (READWRITE, "team/", "team0"))
+        outdated.must("Auth/RoleAdd", "newer than the token")
         outdated.must("Lease/LeaseRevoke", lease)
         root, team = outdated.log_in("root"), outdated.log_in("team").at(other)
         expect([root.at(member).get("leased") for member in cluster.members], [None, None])
@@ -77,10 +80,12 @@ def checks_that_etcd_has_changed(ours, theirs, version):
         own.wait_for_log(warning)
 
 
-def overtaken_writes_land_once_or_nowhere(ours, theirs, version):
+def overtaken_writes_land_once_or_nowhere(ours, theirs, version, library):
     """Older releases of etcd do not look at the auth revision of a transaction that holds only nested ones."""
-    with Cluster([ours, theirs], flags=FLAGS + ["--election-timeout=3000"]) as cluster, ThreadPoolExecutor(3) as pool:
-        own, other = cluster.members
+    cluster = Cluster([ours, theirs], flags=FLAGS + ["--election-timeout=3000"])
+    own, other = cluster.members
+    fault = Fault(own, library)
+    with cluster, ThreadPoolExecutor(3) as pool:
         wait_version(own, version)
         root = lock_up(own)
         move_leader([root, root.at(other)], root)
@@ -91,15 +96,16 @@ def overtaken_writes_land_once_or_nowhere(ours, theirs, version):
             """The errors of a flat and of a nested write."""
             flat, nested = (message(None, message(folder + key, "v")) for key in ("flat", "nested"))
             nesting = message(None, None, None, field(2, message(message(folder))) + field(2, nested))  # a range comes first
-            calls, logged = own.calls("Txn"), log_start(own).count(b"root")
-            other.signal(signal.SIGSTOP)
+            calls = own.calls("Txn")
+            wait_for(lambda: own.metric(PENDING) == 0, "earlier writes are done")
+            fault.set(stall=SYNC)
             try:
                 changed = pool.submit(root.must, *change)
-                wait_for(lambda: log_start(own).count(b"root") > logged, "the change is in the log")
+                wait_for(lambda: own.metric(PENDING) > 0, "the change is proposed")
                 sent = [pool.submit(team.error, "KV/Txn", None, op) for op in (flat, nesting)]
                 wait_for(lambda: own.calls("Txn") == calls + 2, "the writes are admitted")
             finally:
-                other.signal(signal.SIGCONT)
+                fault.clear()
             changed.result()
             return [call.result() for call in sent]
 
@@ -110,10 +116,12 @@ def overtaken_writes_land_once_or_nowhere(ours, theirs, version):
             expect([number_of(kv, 4) for number, kv, _ in found if number == 2], [1, 1])
 
 
-def a_member_that_is_down_may_run_etcd(ours, theirs, version):
+def a_member_that_is_down_may_run_etcd(ours, theirs, version, library):
     """Members that have restarted without it have never heard it, and it applies their entries later."""
-    with Cluster([ours, ours, theirs], flags=FLAGS + ["--election-timeout=3000"]) as cluster, ThreadPoolExecutor(2) as pool:
-        own, second, other = cluster.members
+    cluster = Cluster([ours, ours, theirs], flags=FLAGS + ["--election-timeout=3000"])
+    own, second, other = cluster.members
+    fault = Fault(second, library)
+    with cluster, ThreadPoolExecutor(2) as pool:
         wait_version(own, version)
         lock_up(own).add_user("team", (READWRITE, "m"), (READWRITE, "team/", "team0"), (READWRITE, "z"))
         for member in other, own, second:
@@ -125,14 +133,14 @@ def a_member_that_is_down_may_run_etcd(ours, theirs, version):
         team = root.log_in("team")
         team.error("KV/Txn", None, message(None, message("z", "v")), message(message("z", "a")))  # an inverted range
         calls, logged = own.calls("Txn"), log_start(own).count(b"root")
-        second.signal(signal.SIGSTOP)
+        fault.set(stall=SYNC)
         try:
             changed = pool.submit(root.must, "Auth/RoleAdd", "overtaking")
             wait_for(lambda: log_start(own).count(b"root") > logged, "the change is in the log")
             sent = pool.submit(team.must, "KV/Txn", None, message(None, None, None, field(2, message(None, message("team/k")))))
             wait_for(lambda: own.calls("Txn") == calls + 1, "the write is admitted")
         finally:
-            second.signal(signal.SIGCONT)
+            fault.clear()
         changed.result(), sent.result()
         other.start().wait_healthy()
         expect(*(Caller(member).log_in("root").names("KV/Range", "a", "\0") for member in (other, own)))
@@ -230,14 +238,14 @@ def there_and_back(ours, etcdutl, theirs, version):
         restart(member, ours).log_in("later")
 
 
-def main(ours, etcdutl, version):
+def main(ours, etcdutl, library, version):
     theirs = foreign.etcd(version)
     if version == "3.3":
         FLAGS.remove("--bcrypt-cost=4")
     one_cluster(ours, theirs, version)
     ranges_of_any_shape(ours, theirs, version)
-    overtaken_writes_land_once_or_nowhere(ours, theirs, version)
-    a_member_that_is_down_may_run_etcd(ours, theirs, version)
+    overtaken_writes_land_once_or_nowhere(ours, theirs, version, library)
+    a_member_that_is_down_may_run_etcd(ours, theirs, version, library)
     if version == "3.7":
         inverted_range_without_etcd(ours)
     if version not in ("3.3", "3.7"):  # 3.3 has no HS256
