@@ -2,17 +2,12 @@
 
 #include "base/check.h"
 #include "base/etcd_version.h"
+#include "io/child_output.h"
 #include "tls/files.h"
 
-#include <fcntl.h>
-#include <poll.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define OUTPUT_BYTES_MAX ((size_t)64 << 10)
-#define SILENCE_MS       30000
+#define SILENCE_MS 30000
 
 #define TEXT(...) arena_printf(&host->arena, __VA_ARGS__)
 
@@ -34,29 +29,7 @@ static bool is_etcd_until(const struct predecessor *old, unsigned minor)
 static const char *version_text(struct host *host)
 {
     char *argv[] = {TEXT("%s", host->old_program), TEXT("--version"), NULL}, *none[] = {NULL};
-    char *text = arena_alloc(&host->arena, OUTPUT_BYTES_MAX + 1);
-    posix_spawn_file_actions_t actions;
-    int ends[2];
-    pid_t child;
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return "";
-    CHECK(posix_spawn_file_actions_init(&actions) == 0 &&
-          posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO) == 0 &&
-          posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO) == 0);
-    bool runs = posix_spawnp(&child, argv[0], &actions, NULL, argv, none) == 0;
-    (void)posix_spawn_file_actions_destroy(&actions);
-    (void)close(ends[1]);
-    struct pollfd output = {.fd = ends[0], .events = POLLIN};
-    for (size_t len = 0; runs && len < OUTPUT_BYTES_MAX && poll(&output, 1, SILENCE_MS) == 1;) {
-        ssize_t got = read(ends[0], text + len, OUTPUT_BYTES_MAX - len);
-        if (got <= 0)
-            break;
-        len += (size_t)got;
-    }
-    (void)close(ends[0]);
-    if (runs && kill(child, SIGKILL) == 0)
-        (void)waitpid(child, NULL, 0);
-    return text;
+    return io_child_output(argv, none, SILENCE_MS, &host->arena, NULL) ?: "";
 }
 
 /* The rest of the line that has the label; NULL if none has. */
