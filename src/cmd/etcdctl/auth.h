@@ -47,5 +47,6 @@ int permission_range(struct ctl *ctl, const struct role_permission_options *opti
 int role_show(struct ctl *ctl, const char *name);
 /* Prompts twice, without echo where stdin is a terminal. Returns an exit code. */
 int password_ask(struct ctl *ctl, const char *user, const char **ret_password);
-/* The first line of stdin, without its end; "" if there is none. Returns an exit code. */
+/* The first line of stdin, without its end; "" if there is none. Refuses a blank.
+ * Returns an exit code. */
 int password_read(struct ctl *ctl, const char **ret_password);

@@ -5,7 +5,7 @@
 
 const struct flag user_add_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true", offsetof(struct user_add_options, interactive),
-     "prompt for the password; if false, read the first line of stdin"},
+     "prompt for the password; if false, read one word from stdin"},
     SECRET_FLAG(struct user_add_options, password, "new-user-password", "password of the new user"),
     BOOL_FLAG(struct user_add_options, no_password, "no-password",
               "create a user who can log in only by certificate"),
@@ -17,7 +17,7 @@ const struct flag user_get_flags[] = {
 };
 const struct flag user_passwd_flags[] = {
     {"interactive", 0, FLAG_BOOL, "true", offsetof(struct user_passwd_options, interactive),
-     "prompt for the password; if false, read the first line of stdin"},
+     "prompt for the password; if false, read one word from stdin"},
     {0},
 };
 

@@ -30,6 +30,12 @@ int password_read(struct ctl *ctl, const char **ret_password)
         line[len++] = (char)c;
     }
     len -= len > 0 && line[len - 1] == '\r';
-    *ret_password = arena_copy_str(&ctl->arena, bytes_of(line, len));
+    const char *password = arena_copy_str(&ctl->arena, bytes_of(line, len));
+    /* A script for etcd may log in with the first word, or with the whole line. */
+    if (strpbrk(password, " \t\r\v\f"))
+        return ctl_fail(CTL_BAD_ARGS,
+                        "the password has a blank, at which etcd's --interactive=false cuts it; "
+                        "leave that flag out, and give the password on two lines");
+    *ret_password = password;
     return CTL_OK;
 }

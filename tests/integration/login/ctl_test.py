@@ -138,16 +138,19 @@ def no_password_is_empty_or_cut(ctl):
         assert code == 0 and "only by certificate" in said, said
         assert "no password user" in str(try_post(member, "auth/authenticate", {"name": name})), name
     equal(user("add none --no-password"), (0, ""))
-    for line, typed in ("add bob", " five words in a row \nnext line\n"), ("passwd bob", "two words\r\n"), ("passwd bob", "no end"):
+    for line, typed in ("add bob", "word\nnext line\n"), ("passwd bob", "windows\r\n"), ("passwd bob", "no-end"):
         equal(user(line + " --interactive=false", typed), (0, ""))
         ctl("--user=bob:" + typed.splitlines()[0], "user", "get", "bob")
-    for line, typed, refusal in [("add root:", "", "empty password"), ("add root --interactive=false", "\n", "empty password"),
+    equal(user("passwd bob", "two words\n" * 2), (0, ""))
+    for line, typed, refusal in [("add eve --interactive=false", "five words in a row\n", "has a blank"),
+                                 ("passwd bob --interactive=false", " word\n", "has a blank"),
+                                 ("add root:", "", "empty password"), ("add root --interactive=false", "\n", "empty password"),
                                  ("passwd root --interactive=false", "", "empty password"),
                                  ("passwd bob --interactive=false", "\n", "empty password"),
                                  ("passwd bob --interactive=false", "no\0 end\n", "zero byte")]:
         code, said = user(line, typed)
         assert code and refusal in said, (line, said)
-    ctl("--user=bob:no end", "user", "get", "bob")
+    ctl("--user=bob:two words", "user", "get", "bob")
 
 
 def the_terminal_hides_the_password(ctl):

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # templates/jobs.yaml appends the calls. Each can be repeated, also by two Jobs at once.
 
-# A blank or a second line is usually a slip in the Secret, and bcrypt takes 72 bytes.
+# etcdctl takes only one word from a file, and bcrypt takes 72 bytes.
 check_password() {
     [ "$(wc -w <"/etc/etcd/passwords/$1")" = 1 ] || (fail "the password of $1 is missing, is empty or has a blank") || return
     [ "$(tr -d '[:space:]' <"/etc/etcd/passwords/$1" | wc -c)" -le 72 ] || can_log_in "$1" 2>/dev/null ||
