@@ -239,8 +239,8 @@ X(BOOL, version, "version", "false", "-", LIVE, "print the version and exit")
 X(BOOL, force_new_cluster, "force-new-cluster", "false", NULL, LIVE,
   "restart as a single-member cluster, for disaster recovery")
 X(INT, force_bump, "force-new-cluster-bump-amount", "-1", NULL, LIVE,
-  "add this to the revision if a forced start removes voters; 0 keeps the revision; -1 takes the "
-  "time in tenths of a millisecond, and at least a billion more")
+  "add this to the revision if a forced start removes voters; 0 keeps the revision; -1 adds 200 "
+  "million")
 X(BOOL, unsafe_no_fsync, "unsafe-no-fsync", "false", NULL, LIVE,
   "never sync to disk; a crash of the host can lose acknowledged writes")
 X(BOOL, enable_gateway, "enable-grpc-gateway", "true", NULL, LIVE, "serve the JSON gateway")
