@@ -406,8 +406,10 @@ static enum start_peers ask_as_empty(struct observation *self)
     bool is_founder = own && own->id == survey->member_id;
     bool is_other =
         bootstraps && members && !is_founder && !survey_is_own_cluster(survey, survey->newest);
-    /* A restore gives other IDs than the settings would, and this member has not yet run there. */
-    if (is_other && own && origins_differ(survey->newest->result.origin, origin_empty()) &&
+    /* A restore gives other IDs than the settings would, so this member would bootstrap beside it.
+     * One that may replace itself joins instead. */
+    if (is_other && own && !(self->facts.flags & FACT_MAY_REPLACE) &&
+        origins_differ(survey->newest->result.origin, origin_empty()) &&
         survey->newest->result.token_digest == survey->token_digest)
         return PEERS_OTHER_HISTORY;
     note(self, FACT_OTHER_CLUSTER, is_other);

@@ -13,7 +13,7 @@ from pathlib import Path
 from common import files_in
 from harness import membership
 from harness.client import Client, error_of, post, wait_leader, wait_same
-from harness.cluster import http_get
+from harness.cluster import Member, http_get
 from harness.kept import DATA
 from harness.origins import Stopped, etcd_tools, shown, wait_one_history, write
 from harness.programs import etcdctl, run
@@ -109,6 +109,20 @@ def empty_hosts_do_not_bootstrap_beside_a_restored_one():
             restore(COMMANDS["etcdutl"], snapshot, member)
             member.start()
         assert write(wait_leader(cluster.members), 1) == revision + BILLION + 1
+
+
+def a_member_that_repairs_itself_joins_a_restored_cluster():
+    """Its settings say `new`, as those of a StatefulSet do."""
+    with Stopped(ETCD) as cluster, cluster.logs_on_failure():
+        member, = cluster.members
+        snapshot, revision = saved_and_gone_on(cluster)
+        restore(COMMANDS["etcdutl"], snapshot, member)
+        member.start().wait_healthy()
+        added = membership.new_member(cluster, "added", ETCD, Member)
+        added.flags = ["--auto-repair=all"]
+        membership.add(cluster, member, added, "--learner")
+        added.start()
+        assert wait_same([member, added]) == revision + BILLION
 
 
 def a_restored_alarm_ends_once_there_is_space():
@@ -361,6 +375,7 @@ def names_stay_text():
 if __name__ == "__main__":
     run_cases([a_restored_alarm_ends_once_there_is_space, every_command_bumps_unless_told,
                only_the_default_member_keeps_the_ids_of_etcd, empty_hosts_do_not_bootstrap_beside_a_restored_one,
+               a_member_that_repairs_itself_joins_a_restored_cluster,
                a_restore_does_not_turn_authentication_off, bumps_add_up, beside_etcd, a_second_restore_passes_the_first,
                etcd_gives_the_same_hash, etcds_tool_gives_the_same_hash, a_file_that_ends_with_two_bumps_gives_one_hash,
                etcds_data_counts_too, a_chosen_bump_that_is_too_small_is_named,
