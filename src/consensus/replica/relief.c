@@ -195,10 +195,14 @@ static uint64_t alarmed_stranger(const struct replica *self)
 void relief_note_alarm(struct replica *self, struct bytes request)
 {
     struct relief *relief = &self->relief;
-    uint64_t stranger = alarmed_stranger(self);
-    relief->keeps_stranger =
-        stranger && (relief->keeps_stranger || (request_raises_no_space(request, stranger) &&
-                                                !request_is_quota_alarm(request)));
+    const struct alarms *alarms = state_alarms(self->state);
+    bool had_manual_alarm = relief->has_manual_alarm;
+    relief->has_manual_alarm = false;
+    for (size_t i = 0; i < alarms->count; i++)
+        if (alarms->items[i].type == ALARM_NOSPACE)
+            relief->has_manual_alarm |=
+                had_manual_alarm || (request_raises_no_space(request, alarms->items[i].member_id) &&
+                                     !request_is_quota_alarm(request));
     if (!disk_alarm_is_raised(self, self->member_id))
         relief->alarm_cause = CAUSE_NONE;
     else if (request_raises_no_space(request, self->member_id) &&
@@ -243,7 +247,8 @@ static uint64_t alarmed_member(const struct replica *self)
         return 0;
     if (is_own && (relieves || self->relief.alarm_cause == CAUSE_QUOTA))
         return self->member_id;
-    return self->leading && (relieves || !self->relief.keeps_stranger) ? alarmed_stranger(self) : 0;
+    return self->leading && (relieves || !self->relief.has_manual_alarm) ? alarmed_stranger(self)
+                                                                         : 0;
 }
 
 static void lift_alarm(struct replica *self)

@@ -52,10 +52,10 @@ struct relief {
     bool told_full;       /* since the store was last below the low mark */
 
     enum { CAUSE_NONE, CAUSE_QUOTA, CAUSE_OTHER } alarm_cause; /* of this member's NOSPACE */
-    bool keeps_stranger; /* the NOSPACE of an ID that is no member's was not raised by the quota */
-    uint64_t raise_ms;   /* when waiting writes may raise the alarm; 0: they need not wait */
-    uint64_t lift_ms;    /* when an alarm may be lifted; 0: none is due */
-    uint64_t lifting_id; /* the member whose alarm it has proposed to lift; 0: none */
+    bool has_manual_alarm; /* since no NOSPACE stood, one was raised that is not a quota's */
+    uint64_t raise_ms;     /* when waiting writes may raise the alarm; 0: they need not wait */
+    uint64_t lift_ms;      /* when an alarm may be lifted; 0: none is due */
+    uint64_t lifting_id;   /* the member whose alarm it has proposed to lift; 0: none */
 };
 
 /* At the beginning of each pass, because fast writers fill a small quota within a tick. */

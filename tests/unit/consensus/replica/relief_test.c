@@ -144,6 +144,24 @@ static void the_leader_lifts_the_alarm_of_a_removed_member(void **ctx)
     world_end(&w);
 }
 
+static void without_relief_a_manual_alarm_outlasts_its_member(void **ctx)
+{
+    struct world w;
+    world_begin(&w, 3, 41);
+    w.compaction = (struct replica_compaction){.quota_bytes = QUOTA_BYTES};
+    for (unsigned i = 0; i < w.count; i++)
+        world_boot(&w, i);
+    struct node *leader = world_lead(&w), *gone = &w.nodes[(leader->at + 1) % 3];
+    replica_raise_alarm(leader->replica, gone->id, ALARM_NOSPACE);
+    world_kill(&w, gone->at);
+    world_run(&w, 20 * SECOND_MS);
+    const struct member_change removal = {MEMBER_REMOVE, {.id = gone->id, .name = ""}};
+    assert_true(err_ok(world_await(&w, node_change(leader, &removal), 900)->result.error));
+    world_run(&w, 20 * SECOND_MS);
+    assert_true(is_raised(leader, gone, ALARM_NOSPACE));
+    world_end(&w);
+}
+
 /* A restored snapshot brings the alarms of its old cluster. */
 static void the_leader_lifts_an_alarm_that_names_no_member(void **ctx)
 {
@@ -216,6 +234,7 @@ int main(void)
         cmocka_unit_test(a_futile_round_pauses_until_time_passes_or_the_store_grows),
         cmocka_unit_test(a_member_lifts_only_its_own_alarm_and_only_after_a_while),
         cmocka_unit_test(the_leader_lifts_the_alarm_of_a_removed_member),
+        cmocka_unit_test(without_relief_a_manual_alarm_outlasts_its_member),
         cmocka_unit_test(the_leader_lifts_an_alarm_that_names_no_member),
         cmocka_unit_test(at_the_quota_writes_wait_for_room_before_the_alarm),
         cmocka_unit_test(a_hung_store_raises_no_alarm_for_the_others),
