@@ -25,7 +25,8 @@ static struct lineage_put *slot_of(struct archive_lineage *self, struct lineage_
 
 static bool may_be_inherited(const struct archive_lineage *self, int64_t revision)
 {
-    return revision > (self->earlier_start < BUMP_JUMP_MIN ? 0 : self->earlier_start) &&
+    bool is_original = self->earlier_is_first && self->earlier_start < BUMP_JUMP_MIN;
+    return revision > (is_original ? 0 : self->earlier_start) &&
            revision <= self->later_start - BUMP_JUMP_MIN;
 }
 
@@ -128,6 +129,7 @@ static err compare(struct scan *self, uint32_t earlier, uint32_t later)
     AUTO(archive_names_done) struct archive_names new_bases = {0};
     TRY(read_start(self->archive, earlier, &self->lineage->earlier_start));
     TRY(read_start(self->archive, later, &self->lineage->later_start));
+    self->lineage->earlier_is_first = earlier == 1;
     if (!may_be_inherited(self->lineage, self->lineage->later_start - BUMP_JUMP_MIN))
         return OK;
     TRY(archive_list(self->archive, earlier, ARCHIVE_BASE, &old_bases));

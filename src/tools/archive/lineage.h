@@ -5,8 +5,8 @@
  *  1. a base of each holds the same put at the same revision, and
  *  2. that revision lies a jump below the later timeline's start, so that a cluster which was only
  *     set up by the same script does not count, and
- *  3. it does not lie before a jump of the earlier timeline, so that two restores of one snapshot
- * do not count for each other, and
+ *  3. it lies after the earlier timeline's start, so that two restores of one snapshot do not count
+ *     for each other, unless that timeline is the first and has never jumped, and
  *  4. the two bases differ at no such revision.
  *
  * A true restore may lack the proof, for example if all keys have been overwritten since.
@@ -18,9 +18,10 @@
 
 #define ARCHIVE_LINEAGE_SLOTS 65521
 
-/* The rule, as pure functions. The caller sets the starts, and leaves the rest zero. */
+/* The rule, as pure functions. The caller sets the first three, and leaves the rest zero. */
 struct archive_lineage {
     int64_t earlier_start, later_start; /* the revisions with which the timelines began */
+    bool earlier_is_first;
     uint64_t equal_count, unequal_count;
     struct lineage_put {
         int64_t revision;

@@ -192,14 +192,12 @@ static err prune(struct pruner *self)
     for (const struct archive_root_row *row = rows; row < end; row++)
         if (is_own(self, row))
             TRY(archive_list(&self->archive, row->timeline, ARCHIVE_BASE, &bases));
+    /* The proof of a restore needs a base of this timeline, which would be listed last. */
+    bool can_prove = bases.count && bases.items[bases.count - 1].timeline == self->mark.timeline;
     for (const struct archive_root_row *row = rows; row < end; row++) {
         uint64_t cutoff_ms = archive_prune_cutoff_ms(
             &bases, archive_now_ms(), MAX(keep_ms, row->keep_ms), settings->base_interval_ms);
-        /* The proof needs a base of this timeline, and the last one listed is one if there is any.
-         */
-        if (cutoff_ms &&
-            (is_own(self, row) || (row->timeline < self->mark.timeline &&
-                                   bases.items[bases.count - 1].timeline == self->mark.timeline)))
+        if (cutoff_ms && (is_own(self, row) || (row->timeline < self->mark.timeline && can_prove)))
             prune_timeline(self, row, cutoff_ms, &deleted);
     }
     if (deleted)

@@ -95,11 +95,21 @@ static void the_same_script_proves_nothing(void **state)
     assert_false(is_proven(&real, UINT_MAX, &emptied, UINT_MAX));
 }
 
+static void a_restore_without_a_bump_is_no_source_of_its_sibling(void **state)
+{
+    const struct cluster unbumped = {3, .writes = {{{2, 0, 7}}, {{3, 0, 8}}, {{4, 0, 9}}}, 3};
+    struct cluster bumped = {3 + DEFAULT_BUMP, .writes = {{{2, 0, 7}}, {{3, 0, 8}}}, 2};
+    assert_false(is_proven(&unbumped, UINT_MAX, &bumped, UINT_MAX));
+    bumped.writes[bumped.count++] = unbumped.writes[2];
+    assert_true(is_proven(&unbumped, UINT_MAX, &bumped, UINT_MAX));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_restore_from_it_is_proven),
         cmocka_unit_test(the_same_script_proves_nothing),
+        cmocka_unit_test(a_restore_without_a_bump_is_no_source_of_its_sibling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
