@@ -7,12 +7,18 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 /* Another user's processes cannot be stopped, and may go on forking. */
 #define SCANS_MAX 100
+
+struct process_list {
+    pid_t *ids;
+    size_t count, capacity;
+};
 
 static bool list_has(const struct process_list *self, pid_t id)
 {
@@ -56,6 +62,22 @@ static pid_t parent_of(pid_t id)
     return rest.len > strlen(") S ") ? id_of(bytes_skip(rest, strlen(") S "))) : 0;
 }
 
+static bool has_variable(pid_t id, const char *variable)
+{
+    char path[32], *entry = NULL;
+    size_t capacity = 0;
+    bool found = false;
+    (void)snprintf(path, sizeof(path), "/proc/%d/environ", id);
+    FILE *file = fopen(path, "re");
+    if (!file)
+        return false;
+    while (!found && getdelim(&entry, &capacity, '\0', file) > 0)
+        found = strcmp(entry, variable) == 0;
+    free(entry);
+    (void)fclose(file);
+    return found;
+}
+
 /* NULL also if /proc belongs to another PID namespace, whose IDs would name other processes. */
 static DIR *open_proc(void)
 {
@@ -64,19 +86,19 @@ static DIR *open_proc(void)
     return len > 0 && id_of(bytes_of(own, (size_t)len)) == getpid() ? opendir("/proc") : NULL;
 }
 
-/* Adds the children of this process, except the earlier ones, and the children of those in the
- * list. Sends each the signal as soon as it is found; 0 sends none. */
-static void scan(const struct descendants *self, int signal_number, struct process_list *found)
+/* Adds the command's orphans, and the children of those in the list. Stops each at once. */
+static void scan(const struct descendants *self, struct process_list *found)
 {
     DIR *proc = open_proc();
     if (!proc)
         return;
     for (const struct dirent *entry; (entry = readdir(proc));) {
         pid_t id = id_of(bytes_str(entry->d_name)), parent = id ? parent_of(id) : 0;
-        bool descends =
-            parent == getpid() ? !list_has(&self->earlier, id) : list_has(found, parent);
+        bool descends = parent == getpid()
+                            ? !self->has_earlier_children || has_variable(id, self->variable)
+                            : list_has(found, parent);
         if (descends && !list_has(found, id)) {
-            (void)kill(id, signal_number);
+            (void)kill(id, SIGSTOP);
             list_append(found, self->arena, id);
         }
     }
@@ -89,13 +111,9 @@ static bool has_children(void)
     return waitid(P_ALL, 0, &unused, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
-void descendants_init(struct descendants *self, struct arena *arena)
+void descendants_init(struct descendants *self, const char *variable, struct arena *arena)
 {
-    struct process_list earlier = {0};
-    *self = (struct descendants){.arena = arena};
-    if (has_children())
-        scan(self, 0, &earlier);
-    self->earlier = earlier;
+    *self = (struct descendants){arena, has_children(), variable};
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L);
 }
 
@@ -110,7 +128,7 @@ void descendants_terminate(struct descendants *self, pid_t command)
     }
     for (size_t scans = 0, before = SIZE_MAX; all.count != before && scans < SCANS_MAX; scans++) {
         before = all.count;
-        scan(self, SIGSTOP, &all);
+        scan(self, &all);
     }
     for (size_t i = 0; i < all.count; i++)
         (void)kill(all.ids[i], SIGTERM);

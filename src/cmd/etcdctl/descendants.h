@@ -9,19 +9,16 @@
 
 #include <sys/types.h>
 
-struct process_list {
-    pid_t *ids;
-    size_t count, capacity;
-};
-
 struct descendants {
     struct arena *arena;
-    struct process_list earlier; /* children that are not the command's, as that of `> >(tee)` */
+    bool has_earlier_children; /* they are not the command's, as that of `> >(tee)` */
+    const char *variable;
 };
 
 /* Call before the command starts. From then on, orphans become children of this process, which has
- * to wait for them. */
-void descendants_init(struct descendants *self, struct arena *arena);
+ * to wait for them.
+ * variable: a NAME=VALUE that only the command gets, and that tells its orphans from others. */
+void descendants_init(struct descendants *self, const char *variable, struct arena *arena);
 /* Sends SIGTERM to each, once. Without /proc, only the command gets it.
  * command: 0 if it has been waited for. */
 void descendants_terminate(struct descendants *self, pid_t command);

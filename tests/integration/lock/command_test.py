@@ -35,28 +35,33 @@ def names(folder, suffix):
 
 
 def all_descendants_get_sigterm(member):
-    """But not the processes of its caller, although they share etcdctl's process group, and one is its child."""
+    """But not the processes of its caller, although they share etcdctl's process group, and one is its child
+    and one has become so."""
     job = """sh worker child &
         sh -c 'sh worker grandchild & wait' &
         (sh worker orphan &)
         (setsid sh worker daemon &)
         exec sh worker command"""
-    caller = 'sh worker earlier >/dev/null 2>&1 & echo $! >earlier.pid; exec "$@"'
+    caller = """sh worker earlier >/dev/null 2>&1 & echo $! >earlier.pid
+        (for i in $(seq 1200); do [ -e command.runs ] && break; sleep 0.1; done
+         (sh worker adopted & echo $! >adopted.pid); touch parent.runs) >/dev/null 2>&1 &
+        exec "$@" """
     with tempfile.TemporaryDirectory() as folder:
         pathlib.Path(folder, "worker").write_text(WORKER)
         lock = subprocess.Popen(["sh", "-c", caller, "-", ETCDCTL, "--endpoints", member.client, "lock", "tree",
                                  "--ttl=3600", "--", "sh", "-c", job],
                                 cwd=folder, env=clean_environment(), stderr=subprocess.PIPE, text=True)
         own = {"command", "child", "grandchild", "orphan", "daemon"}
-        wait_for(lambda: names(folder, ".runs") == own | {"earlier"}, "all run")
+        wait_for(lambda: names(folder, ".runs") == own | {"earlier", "adopted", "parent"}, "all run")
         revoke(member, b"tree")
         assert lock.wait(PATIENCE_S) == 1
         assert "command" in names(folder, ".terminated"), "etcdctl has not waited for its command"
         said = lock.stderr.read()  # until all that share it have exited
         assert "session expired" in said and "SIGTERM" in said, said
         assert names(folder, ".terminated") == own
-        os.kill(int(pathlib.Path(folder, "earlier.pid").read_text()), signal.SIGTERM)
-        wait_for(lambda: "earlier" in names(folder, ".terminated"), "the caller's process has lived until now")
+        for name in "earlier", "adopted":
+            os.kill(int(pathlib.Path(folder, name + ".pid").read_text()), signal.SIGTERM)
+            wait_for(lambda: name in names(folder, ".terminated"), "the caller's process has lived until now")
 
 
 def the_terminal_is_the_commands(member):
