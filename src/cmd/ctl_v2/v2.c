@@ -114,11 +114,6 @@ static int no_topic(const char *name)
     return V2_UNKNOWN_COMMAND;
 }
 
-int v2_refuse_surplus(struct strings args, unsigned max)
-{
-    return ctl_refuse_surplus("this command", args, max) ? V2_BAD_ARGS : V2_OK;
-}
-
 static int run_one(struct v2 *self, const struct v2_command *command, struct strings args)
 {
     static const struct flag none[] = {{0}};

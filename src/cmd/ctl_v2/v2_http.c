@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/secret.h"
 #include "client/follow.h"
+#include "tool/ctl.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -13,6 +14,11 @@
 #define JSON_DEPTH_MAX 512
 #define MEMBERS_MAX    1024
 #define UNAVAILABLE    "client: etcd cluster is unavailable or misconfigured"
+
+int v2_refuse_surplus(struct strings args, unsigned max)
+{
+    return ctl_refuse_surplus("this command", args, max) ? V2_BAD_ARGS : V2_OK;
+}
 
 int v2_error(int code, const char *format, ...)
 {

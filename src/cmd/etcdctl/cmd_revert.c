@@ -196,7 +196,7 @@ static int run(struct revert_command *command)
     return revert_report_end(command, walk_parts(self, &parts));
 }
 
-static bool take_mark(struct bytes *text, char mark)
+static bool take_mark(struct bytes *text, uint8_t mark)
 {
     bool is_there = text->len && text->data[0] == mark;
     *text = is_there ? bytes_skip(*text, 1) : *text;

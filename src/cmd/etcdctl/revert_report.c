@@ -125,7 +125,7 @@ static const char *undo_command(const struct revert_command *self)
     AUTO(buf_done) struct buf list = {0};
     if (spans)
         qsort(spans, revert->written_count, sizeof *spans, by_revision);
-    for (size_t i = 0; i < revert->written_count;) {
+    for (size_t i = 0; spans && i < revert->written_count;) {
         struct revisions span = spans[i++];
         while (i < revert->written_count && spans[i].first <= span.last + 1 &&
                spans[i].is_doubtful == span.is_doubtful)

@@ -328,7 +328,7 @@ int session_give_up(struct session *self, const struct session_turn *turn)
     client_key_monitor_free(TAKE(self->key_monitor));
     bool was_lost = self->lost;
     int code = call(self, &client_kv_txn, &txn.base, false, &response);
-    if (!code)
+    if (response)
         self->lost = was_lost || !((const Etcdserverpb__TxnResponse *)response)->succeeded;
     return code;
 }
