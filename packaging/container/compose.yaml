@@ -11,6 +11,8 @@ x-settings: &settings
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
   ETCD_AUTO_COMPACTION_RETENTION: 1h
+  # Keeps out a web page whose name points at 127.0.0.1. A member in a container cannot tell by itself.
+  ETCD_HOST_WHITELIST: localhost,127.0.0.1,host.docker.internal,etcd1,etcd2,etcd3
 
 services:
   etcd1:
