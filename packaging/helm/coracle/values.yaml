@@ -95,6 +95,8 @@ restore:
   timeline: 0
   revision: 0
   time: ""
+  # Takes the users of the base before that moment. Set it if the restore asks for --old-users.
+  oldUsers: false
   # Or a snapshot: a nightly copy (s3://...), or a file on a claim that all Pods can mount.
   snapshot: ""
   claim: ""

@@ -79,9 +79,10 @@ def ansible():
     def make_apply(etcdctl, _):
         def apply(names):
             wanted = {"root": "root"} | {name: {"/" + name: "read"} for name in names}
-            for words in users.commands(etcdctl, wanted):
+            for words in users.commands(etcdctl, wanted, deletes_unlisted=True):
                 etcdctl.ask(*words)
-            assert not list(users.commands(etcdctl, wanted))
+            assert not list(users.commands(etcdctl, wanted, deletes_unlisted=True))
+            assert not list(users.commands(etcdctl, {"root": "root"}, deletes_unlisted=False))
         return apply
     play(make_apply)
 

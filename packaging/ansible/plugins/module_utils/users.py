@@ -5,7 +5,7 @@ from typing import Any, Iterator, List, Mapping, Tuple
 from .etcdctl import Etcdctl
 
 ACCESS = ("read", "write", "readwrite")  # in the order of authpb.Permission.Type
-ADD_ROOT = ("user", "add", "root", "--interactive=false")
+ADD_ROOT = ("user", "add", "root")  # reads the password twice
 # The empty role ansible:USER says that a playbook has created the user for the inventory. It lies in the cluster, so a
 # backup holds it too. It comes first and goes last, because a play may be interrupted between the two.
 MARK = "ansible:"
@@ -26,11 +26,12 @@ def permission_commands(role: str, held: List[Any], wanted: Mapping[str, str]) -
         yield "role", "revoke-permission", "--prefix", "--", role, prefix
 
 
-def commands(etcdctl: Etcdctl, wanted: Mapping[str, Any]) -> Iterator[Command]:
+def commands(etcdctl: Etcdctl, wanted: Mapping[str, Any], deletes_unlisted: bool) -> Iterator[Command]:
     """The commands are the same whether or not the caller runs them."""
     users = set(etcdctl.ask_json("user", "list").get("users", []))
     roles = set(etcdctl.ask_json("role", "list").get("roles", []))
-    unlisted = sorted({role[len(MARK):] for role in roles if role.startswith(MARK)} - {"root", *wanted})
+    marked = {role[len(MARK):] for role in roles if role.startswith(MARK)}
+    unlisted = sorted(marked - {"root", *wanted}) if deletes_unlisted else []
     for name, rights in {**wanted, **dict.fromkeys(unlisted, "absent")}.items():
         if rights == "absent":
             if name in users:

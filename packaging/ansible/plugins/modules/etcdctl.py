@@ -10,6 +10,7 @@ options:
   words: {description: The command., type: list, elements: str}
   timeout: {description: Seconds for which a failing command is repeated., type: int, default: 0}
   users: {description: The users to set up. See C(coracle_users)., type: dict}
+  deletes_unlisted: {description: Also deletes the other users that a playbook has created., type: bool}
   password: {description: The password of a new user root., type: str}
   snapshot_for: {description: Saves a snapshot that this user ID can fetch. The output is its path., type: int}
 """
@@ -48,15 +49,15 @@ def main(host: Host) -> Result:
         return {"output": ask(host, etcdctl)}
     if not host.params["users"]:
         return {"output": save_snapshot(host, etcdctl)}
-    for words in users.commands(etcdctl, host.params["users"]):
+    for words in users.commands(etcdctl, host.params["users"], host.params["deletes_unlisted"]):
         if words == users.ADD_ROOT and not host.params["password"]:
             return {"needs_password": True}
         host.changed = True
-        etcdctl.ask(*words, stdin=host.params["password"] or "")
+        etcdctl.ask(*words, stdin=2 * ((host.params["password"] or "").partition("\n")[0] + "\n"))
     return {}
 
 
 if __name__ == "__main__":
     Host(endpoints={"required": True}, login={"no_log": True}, words={"type": "list", "elements": "str"},
          timeout={"type": "int", "default": 0}, users={"type": "dict"}, password={"no_log": True},
-         snapshot_for={"type": "int"}).serve(main)
+         deletes_unlisted={"type": "bool"}, snapshot_for={"type": "int"}).serve(main)

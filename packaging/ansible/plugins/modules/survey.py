@@ -95,7 +95,8 @@ def ask_member(host: Host, url: str) -> Result:
         if not found["is_learner"]:
             found["listed"] = etcdctl.ask("member", "list", "--write-out=json", patience_s=8)
             if host.params["users"] is not None:
-                found["user_commands"] = [" ".join(words) for words in users.commands(etcdctl, host.params["users"])]
+                commands = users.commands(etcdctl, host.params["users"], deletes_unlisted=True)
+                found["user_commands"] = [" ".join(words) for words in commands]
     except Failure as failure:
         found["problems"] = [line_of(finding) for finding in etcdctl.problems()] or [str(failure)]
     return found

@@ -177,6 +177,10 @@ class Cluster:
         lent = {name: files.read(path) for name, path in paths.items()}
         return json.dumps({"variables": variables, "files": lent}) if variables else None
 
+    def lists_users(self) -> bool:
+        """A repair that is run without the file that lists the users must not lock them out."""
+        return self.playbook == "deploy" or bool(self.options.mapping("users"))
+
     def etcdctl(self, at: str = "", **arguments: Any) -> Result:
         """Root's key leaves the control node only if the cluster lacks the host's own user, as after a restore."""
         endpoints = at or ",".join(self.plan["endpoints"])

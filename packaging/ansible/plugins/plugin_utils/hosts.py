@@ -33,7 +33,7 @@ def survey(cluster: Cluster) -> Result:
     if cluster.playbook == "restore":
         arguments.update(outsiders=identity.outsiders(cluster.record, list(cluster.inventory.values())),
                          authority=files.read(cluster.folder / "clients/ca.crt"))
-    elif "settings" in arguments:
+    elif "settings" in arguments and cluster.lists_users():
         variables.check_users(cluster)
         arguments["users"] = dict(cluster.options.mapping("users"))
     with contextlib.ExitStack() as stack:

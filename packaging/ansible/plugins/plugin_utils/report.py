@@ -71,6 +71,9 @@ def questions(cluster: Cluster) -> list[Result]:
         lost.add("rules of the firewall")
     if not cluster.by_hand and any(each.startswith("user delete") for m in members for each in m.survey.user_commands):
         lost.add("users")
+        if not cluster.options.mapping("users"):
+            found += question(cluster, "coracle_users is empty, so all users that the playbooks have created for it "
+                              "would be deleted.")
     if lost and cluster.plan["unknown"]:
         unknown = " ".join(cluster.plan["unknown"])
         found += question(cluster, f"{unknown} The hosts would lose {', '.join(sorted(lost))}.")

@@ -70,11 +70,12 @@ def users(cluster: Cluster) -> None:
     record = cluster.record
     wanted = {"root": "root", **{name + "-backup": "absent" for name in record.removed},
               **{name + "-backup": "root" for name in record.addresses}, **cluster.options.mapping("users")}
-    if not cluster.by_hand and cluster.etcdctl(users=wanted).get("needs_password"):
+    deletes = cluster.lists_users()
+    if not cluster.by_hand and cluster.etcdctl(users=wanted, deletes_unlisted=deletes).get("needs_password"):
         path = cluster.folder / "root.password"
         if not path.exists():
             cluster.write(path.name, secrets.token_urlsafe(24).encode() + b"\n")
-        cluster.etcdctl(users=wanted, password=path.read_text())
+        cluster.etcdctl(users=wanted, deletes_unlisted=deletes, password=path.read_text())
     if record.note_restore(Restore.SERVING):  # other playbooks may now fix what the drill or the doctor finds
         if cluster.by_hand:  # its hosts have no token, and replace may change their addresses
             header = json.loads(cluster.ask("member", "list", "--write-out=json", patience_s=SETTLING_S))["header"]

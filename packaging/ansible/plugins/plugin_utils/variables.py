@@ -13,7 +13,8 @@ from . import settings
 from .cluster import Cluster
 from .inventory import Member, canonical_ip, check_name, refuse
 
-BOOLEANS = ("replica", "firewall", "time_sync", "allow_downtime", "confirm", "new_ca", "others_stopped", "start_over")
+BOOLEANS = ("replica", "firewall", "time_sync", "allow_downtime", "confirm", "new_ca", "others_stopped", "start_over",
+            "old_users")
 VARIABLES = (*BOOLEANS, "name", "address", "data_dir", "package", "dir", "clients", "monitors", "timeout", "settings",
              "users", "backup", "backup_key_file", "etcdctl", "member", "snapshot", "archive", "time", "revision",
              "timeline", "survivor", "undo")
