@@ -26,18 +26,29 @@ err mvcc_view_seq_of(const struct mvcc_view *self, int64_t revision, uint64_t *r
     return OK;
 }
 
-err mvcc_view_find_gap(const struct mvcc_view *self, int64_t revision, int64_t *ret_end)
+/* 0 if there is no later change. */
+static err find_next_revision(const struct mvcc_view *self, int64_t revision, int64_t *ret_next)
 {
     struct revlog_rows rows;
-    struct revlog_row next = {0};
-    uint64_t before;
-    bool found = false;
-    if (revision > 1 && revision > self->compact_revision && revision < self->revision) {
-        TRY(revlog_find_revision(self->log, revision - 1, self->seq, &before, NULL));
-        revlog_rows_begin(&rows, self->log, before + 1, self->seq);
-        TRY(revlog_rows_next(&rows, &next, &found, NULL));
-    }
-    *ret_end = found && next.main > revision + 1 ? next.main : 0;
+    struct revlog_row row = {0};
+    uint64_t seq;
+    bool found;
+    TRY(revlog_find_revision(self->log, revision, self->seq, &seq, NULL));
+    revlog_rows_begin(&rows, self->log, seq + 1, self->seq);
+    TRY(revlog_rows_next(&rows, &row, &found, NULL));
+    *ret_next = found ? row.main : 0;
+    return OK;
+}
+
+err mvcc_view_find_gap(const struct mvcc_view *self, int64_t revision, int64_t *ret_end)
+{
+    int64_t next = 0;
+    if (revision > 1 && revision > self->compact_revision && revision < self->revision)
+        TRY(find_next_revision(self, revision, &next));
+    /* The revision before may lie on a colder page, so it is asked only next to a gap. */
+    if (next > revision + 1)
+        TRY(find_next_revision(self, revision - 1, &next));
+    *ret_end = next > revision + 1 ? next : 0;
     return OK;
 }
 
