@@ -1,5 +1,6 @@
 #include "snapshot/source_member.h"
 
+#include "coraclepb.pb-c.h"
 #include "etcdserverpb.pb-c.h"
 
 #include <sys/stat.h>
@@ -64,10 +65,23 @@ static const char *choose_among_several(struct ctl *ctl)
     return chosen.count ? NULL : refusal;
 }
 
-/* The URL of another member of the connected one's cluster that has a leader; NULL. One with a
- * lower revision does not count: after a split brain, the connected one has the only copy. */
+static bool reports_split_brain(struct ctl *ctl)
+{
+    const Coraclepb__HealthRequest request = CORACLEPB__HEALTH_REQUEST__INIT;
+    const Coraclepb__HealthResponse *health =
+        (const void *)ask(ctl, &client_inspect_health, &request.base, STATUS_TIMEOUT_MS).response;
+    for (size_t i = 0; health && i < health->n_problems; i++)
+        if (strcmp(health->problems[i]->kind, "split-brain") == 0)
+            return true;
+    return false;
+}
+
+/* The URL of another member of the connected one's cluster that has a leader; NULL. None counts
+ * after a split brain, or with a lower revision: the connected one may have the only copy. */
 static const char *find_led_member(struct ctl *ctl, const Etcdserverpb__ResponseHeader *own)
 {
+    if (reports_split_brain(ctl))
+        return NULL;
     const Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
     const Etcdserverpb__MemberListResponse *list =
         (const void *)ask(ctl, &client_cluster_member_list, &request.base, STATUS_TIMEOUT_MS)

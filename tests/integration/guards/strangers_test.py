@@ -11,6 +11,7 @@ import re
 import signal
 import subprocess
 import sys
+import tempfile
 
 from google.protobuf import json_format
 
@@ -163,7 +164,7 @@ def serves_its_copy(member):
         assert client.get(b"k", serializable=True).kvs and client.status().dbSize
     assert http_get("http://%s/status/data" % member.client, PATIENCE_S)[0] == 200
     assert http_get("http://%s/v2/keys/" % member.client, PATIENCE_S)[0] == 200
-    must(member, "snapshot", "save", os.path.join(member.cluster.dir, "saved.db"))
+    must(member, "snapshot", "save", os.path.join(tempfile.mkdtemp(dir=member.cluster.dir), "saved.db"))
 
 
 def is_stranded(late, others):

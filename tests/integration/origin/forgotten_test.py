@@ -71,6 +71,7 @@ def assert_fenced(first):
     wait_for(lambda: first.metric(ALERT), "the alert")
     assert http_get("http://%s/readyz" % first.client)[0] == 503
     assert TOOLS.status(TOOLS.save(first, first.dir + ".db"))["revision"] == 4
+    os.remove(first.dir + ".db")
 
 
 def first_host_goes_back_to_when_it_was_alone():
