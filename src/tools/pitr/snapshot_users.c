@@ -10,33 +10,32 @@
 
 /* The object with the goal's revision, and the one after it. */
 struct neighbours {
-    int64_t goal;
     struct archive_name own, next;
 };
 
-static err find_neighbours(void *ctx, const struct archive_name *name)
+static struct neighbours find_neighbours(const struct archive_names *changes, int64_t goal)
 {
-    struct neighbours *self = ctx;
-    if (name->id == ARCHIVE_ID_LAST_SIGHT)
-        return OK;
-    if (!self->own.timeline && name->after < self->goal)
-        self->own = *name;
-    else if (name->after >= MAX(self->own.last, self->goal))
-        self->next = *name;
-    return self->next.timeline ? ARCHIVE_ENOUGH : OK;
+    struct neighbours found = {0};
+    for (size_t i = 0; i < changes->count && !found.next.timeline; i++) {
+        const struct archive_name *name = &changes->items[i];
+        if (name->last < goal || name->id == ARCHIVE_ID_LAST_SIGHT)
+            continue;
+        if (!found.own.timeline && name->after < goal)
+            found.own = *name;
+        else if (name->after >= MAX(found.own.last, goal))
+            found.next = *name;
+    }
+    return found;
 }
 
 /* The highest `auth` that the cluster may have had at the goal. */
 static uint64_t auth_at_goal(struct snapshot_maker *self)
 {
     struct archive *archive = &self->source.archive;
-    struct neighbours found = {.goal = self->goal.revision};
     struct archive_head head;
-    if (found.goal <= self->image.base_revision ||
-        archive_walk(archive, self->goal.timeline->number, ARCHIVE_CHANGES, found.goal,
-                     find_neighbours, &found)
-            .code)
+    if (self->goal.revision <= self->image.base_revision)
         return self->image.auth;
+    struct neighbours found = find_neighbours(&self->goal.timeline->changes, self->goal.revision);
     const struct archive_name *next = &found.next;
     bool is_later_note = next->after == next->last && next->time_ms > self->goal.until_ms;
     if (!next->timeline || next->time_ms > found.own.time_ms + NEXT_OBJECT_MS || is_later_note ||

@@ -309,7 +309,8 @@ def authentication():
         with Restored(TOOLS, archive.output) as restored:
             assert "user name is empty" in etcdctl(CTL, restored.members[0], "get", "k", *PATIENT, status=1).stderr
         os.remove(archive.files("bases")[-1])
-        assert "authentication, which was turned on" in archive.snapshot()
+        assert "--old-users" in archive.refusal()
+        assert "authentication, which was turned on" in archive.snapshot("--old-users")
         assert "users or roles" in archive.run(*drill, "--wait=0", status=1).stderr
 
 

@@ -139,7 +139,8 @@ class Ledger:
             self.check_file(archive.output, site.acknowledged, "the archive's present")
         assert not went_back or "--timeline" in done.stderr, "the replaced timeline is not named: " + done.stderr
         for number, moment in enumerate(self.moments):
-            self.snapshot_of_archive("--time=" + moment.time)
+            # Each new user has had its base, and a merged hour does not tell when within it users have changed.
+            self.snapshot_of_archive("--time=" + moment.time, "--old-users")
             self.check_file(archive.output, moment.contents, "the archive's moment %d" % number)
         archive.run("verify")
         site.run("etcd-backup", "drill", archive.place, "--wait=60s")
@@ -147,7 +148,8 @@ class Ledger:
 
     def is_in_timeline(self, moment, number):
         archive = self.site.archive
-        if archive.run("snapshot", archive.output, "--time=" + moment.time, "--timeline=%d" % number, status=None).returncode:
+        if archive.run("snapshot", archive.output, "--time=" + moment.time, "--timeline=%d" % number, "--old-users",
+                       status=None).returncode:
             return False
         try:
             self.check_file(archive.output, moment.contents, "the archive's moment")

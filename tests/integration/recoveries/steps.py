@@ -106,7 +106,7 @@ def unbumped(scene):
 def pitr(scene):
     archive = scene.site.archive
     set_all_aside(scene)
-    done = scene.ledger.snapshot_of_archive("--time=" + scene.moment.time)
+    done = scene.ledger.snapshot_of_archive("--time=" + scene.moment.time, "--old-users")
     advice = re.findall(r"--bump-revision \d+ --mark-compacted", done.stdout + done.stderr)
     restore_all(scene, archive.output, scene.moment.contents, *"".join(advice).split())
 
