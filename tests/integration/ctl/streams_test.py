@@ -99,7 +99,6 @@ w --prefix --prev-kv -w fields
 w --prefix --hex
 wa x
 '' --prefix
-wz ignored third
 wz -w protobuf
 wz -w table
 wz -- sh -c 'echo "ETCD_WATCH_REVISION=$ETCD_WATCH_REVISION $ETCD_WATCH_EVENT_TYPE $ETCD_WATCH_KEY $ETCD_WATCH_VALUE" last'

@@ -21,10 +21,10 @@ LINEARIZABLE = [("kv/range", FRESH), ("kv/put", FRESH), ("kv/deleterange", FRESH
                 ("kv/txn", {"success": [{"request_range": STALE}], "failure": [{"request_range": FRESH}]}),
                 ("kv/txn", {"failure": [{"request_put": FRESH}]}), ("cluster/member/list", {"linearizable": True}),
                 ("kv/txn", {"success": [{"request_txn": {"success": [{"request_range": STALE}]}}]}),
-                ("auth/user/list", {}), ("auth/user/get", {"name": "app"}),
+                ("kv/txn", {"compare": [FRESH]}), ("auth/user/list", {}), ("auth/user/get", {"name": "app"}),
                 ("auth/role/list", {}), ("auth/role/get", {"role": "app"})]
-LOCAL = [("kv/range", STALE), ("kv/txn", {"success": [{"request_range": STALE}]}), ("kv/txn", {"compare": [FRESH]}),
-         ("cluster/member/list", {}), ("maintenance/status", {})]
+LOCAL = [("kv/range", STALE), ("kv/txn", {"success": [{"request_range": STALE}]}),
+         ("kv/txn", {"compare": [FRESH], "success": [{"request_range": STALE}]}), ("cluster/member/list", {}), ("maintenance/status", {})]
 
 
 def only_linearizable_calls_need_a_quorum():
