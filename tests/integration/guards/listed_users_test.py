@@ -26,7 +26,7 @@ class Etcdctl:
                             "PATH": os.path.dirname(ETCD) + ":" + os.environ["PATH"]}
 
     def ask(self, *words):
-        return run(ETCD + "ctl", *words, stdin=ROOT_PASSWORD, environment=self.environment).stdout
+        return run(ETCD + "ctl", *words, stdin=2 * (ROOT_PASSWORD + "\n"), environment=self.environment).stdout
 
     def ask_json(self, *words):
         return json.loads(self.ask(*words, "-w", "json"))
@@ -35,7 +35,7 @@ class Etcdctl:
 def play(make_apply):
     with Cluster(ETCD, 1, ["--bcrypt-cost=4"]) as cluster:
         etcdctl = Etcdctl(cluster.members[0])
-        etcdctl.ask("user", "add", "root", "--interactive=false")
+        etcdctl.ask("user", "add", "root")
         for name in "adopted", "unknown":
             etcdctl.ask("user", "add", name, "--no-password")
         apply = make_apply(etcdctl, cluster.dir)
