@@ -42,9 +42,11 @@ static err find_next_revision(const struct mvcc_view *self, int64_t revision, in
 
 err mvcc_view_find_gap(const struct mvcc_view *self, int64_t revision, int64_t *ret_end)
 {
-    int64_t next = 0;
-    if (revision > 1 && revision > self->compact_revision && revision < self->revision)
-        TRY(find_next_revision(self, revision, &next));
+    int64_t next;
+    *ret_end = 0;
+    if (revision <= 1 || revision <= self->compact_revision || revision >= self->revision)
+        return OK;
+    TRY(find_next_revision(self, revision, &next));
     /* The revision before may lie on a colder page, so it is asked only next to a gap. */
     if (next > revision + 1)
         TRY(find_next_revision(self, revision - 1, &next));

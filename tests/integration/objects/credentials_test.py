@@ -142,7 +142,7 @@ def sts_fails(work):
     site, sts = Site(work), s3.Mock()
     (site.folder / "config").write_text(f"[default]\nrole_arn = a\nweb_identity_token_file = {site.folder}/token\n")
     place = site.place.having(AWS_ENDPOINT_URL_STS=sts.settings["AWS_ENDPOINT_URL"])
-    assert "%s/token" % site.folder in place.refuses("ERR_ACCESS", "put", "a")
+    assert "cannot read the token file" in place.refuses("ERR_ACCESS", "put", "a")
     (site.folder / "token").touch()
     assert "token is empty" in place.having(patience_s=0.1).refuses("ERR_ACCESS", "put", "a")
     (site.folder / "token").write_text("the proof")
