@@ -70,7 +70,8 @@ def wrong_key_files(work):
         said = place.refuses("ERR_USAGE", "put", "a")
         assert words in said and NEW[:8] not in said, said
     keys.unlink()
-    assert str(keys) in place.refuses("ERR_USAGE", "put", "a") and not list(folder.iterdir())
+    said = place.refuses("ERR_USAGE", "put", "a")  # the variable may hold a key in place of a path, so it is not quoted
+    assert "BACKUP_KEY_FILE" in said and str(keys) not in said and not list(folder.iterdir()), said
     keys.write_text(f"unencrypted # for now\r\n\r\n{NEW.upper()}\r\n", "utf-8-sig")
     place.do("put", "a", content=b"1")
     assert (folder / "a").read_bytes() == b"1" == place.do("get", "a")
