@@ -14,7 +14,7 @@ set -eu
 cd "$(dirname "$0")/.."
 kind=${1:-}
 build=build-$kind
-clang=clang-14
+clang=clang-22
 ! command -v ccache >/dev/null || clang="ccache $clang" # Meson adds it only to its default compiler
 
 configure() { # options of meson...

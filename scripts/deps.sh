@@ -41,7 +41,7 @@ case $system in
         chromium chromium-driver etcd-client etcd-server"
     lint="ccache libcmocka-dev python3 python3-venv shellcheck jq ansible-core"
     ! $known || [ "$system" = "debian 13" ] ||
-        lint="$lint clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev llvm-14"
+        lint="$lint clang-22 clang-format-22 clang-tidy-22 libclang-rt-22-dev llvm-22"
     static="ca-certificates rpm cmake make perl"
     arm64="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
     release="prometheus patroni postgresql python3-etcd buildah apt-utils gnupg zsh fish debootstrap

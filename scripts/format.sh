@@ -9,8 +9,8 @@ if [ "${1:-}" = --check ]; then
     shift
 fi
 if [ $# -gt 0 ]; then
-    exec clang-format-14 $mode "$@"
+    exec clang-format-22 $mode "$@"
 fi
 # tests/gates holds samples that are bad on purpose.
 find src tests bench examples -name gates -prune -o -name '*.[ch]' -type f -print0 |
-    xargs -0 clang-format-14 $mode
+    xargs -0 clang-format-22 $mode

@@ -140,7 +140,7 @@ refuses "calls: an upward call" "front/ping calls upwards: pong" scripts/gates/c
 refuses "calls: a circle" "in a circle" scripts/gates/calls.sh "$samples/circle"
 rm -rf "$samples"
 refuses "include paths: an upward include" "raft/raft.h" \
-    clang-14 -fsyntax-only "-I$build/inc/base" tests/gates/upward/src/lib/base/up.c
+    clang-22 -fsyntax-only "-I$build/inc/base" tests/gates/upward/src/lib/base/up.c
 holds "tiers: the tree" scripts/python scripts/testing/tiers.py "$build"
 samples=$(mktemp -d)
 meson setup "$samples" tests/gates/tiers >/dev/null

@@ -11,7 +11,7 @@ cd "$(dirname "$0")/.."
 if [ "${1:-}" = --alone ]; then
     shift
     for file; do
-        clang-tidy-14 --quiet "$file" -- -std=gnu2x -D_GNU_SOURCE 2>/dev/null
+        clang-tidy-22 --quiet "$file" -- -std=gnu2x -D_GNU_SOURCE 2>/dev/null
     done
     exit
 fi
@@ -34,7 +34,7 @@ jq -r '[.[] | {key: (.file | ltrimstr("../")), value: .output}] | from_entries a
         object=build-clang/$2
         passed=$object.tidy-$nodes
         [ "$passed" -nt "$object" ] && [ "$passed" -nt .clang-tidy ] && exit
-        clang-tidy-14 --quiet -p build-clang --extra-arg=-Xclang --extra-arg=-analyzer-config \
+        clang-tidy-22 --quiet -p build-clang --extra-arg=-Xclang --extra-arg=-analyzer-config \
             --extra-arg=-Xclang --extra-arg=max-nodes=$nodes "$1" 2>/dev/null || exit 1
         [ ! -f "$object" ] || touch "$passed"' sh >"$findings" || status=1
 # A finding in a header comes once for each file that includes it.

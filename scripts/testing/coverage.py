@@ -16,9 +16,9 @@ from tiers import ROOT, introspect
 def line_counts(build: Path, programs: list[str], profiles: Path) -> dict[Path, dict[int, bool]]:
     """For each file below src/, whether each line with code has run in any program."""
     merged = build / "merged.profdata"
-    subprocess.run(["llvm-profdata-14", "merge", "--sparse", "--failure-mode=all", "-o", str(merged),
+    subprocess.run(["llvm-profdata-22", "merge", "--sparse", "--failure-mode=all", "-o", str(merged),
                     str(profiles)], check=True)
-    report = subprocess.run(["llvm-cov-14", "export", "--format=lcov", "--skip-functions", f"--instr-profile={merged}",
+    report = subprocess.run(["llvm-cov-22", "export", "--format=lcov", "--skip-functions", f"--instr-profile={merged}",
                              programs[0], *("--object=" + program for program in programs[1:])],
                             check=True, stdout=subprocess.PIPE, text=True).stdout
     files: dict[Path, dict[int, bool]] = collections.defaultdict(dict)

@@ -459,7 +459,7 @@ static err fs_sync(void *ctx, int file)
     struct inode *node = node_of(self, file);
     if (!begin(self, node->writes > 1 ? "late_sync" : "sync", "", true)) {
         write_back_fails(self, node);
-        (void)hear(self, file).code;
+        (void)hear(self, file);
         return ERR_IO;
     }
     return sync_node(self, file);

@@ -16,13 +16,13 @@ void raft_memory_storage_set_hard_state(struct raft_memory_storage *self,
                                         const struct raft_hard_state *state);
 /* Entries that follow on or overlap what is there; what they replace is dropped. Data without a
  * blob are copied. Fails: ERR_MISMATCH  they leave a gap. */
-MUST err raft_memory_storage_append(struct raft_memory_storage *self,
-                                    const struct raft_entry *entries, size_t count);
+err raft_memory_storage_append(struct raft_memory_storage *self, const struct raft_entry *entries,
+                               size_t count);
 /* The log becomes empty, behind the snapshot. Fails: ERR_MISMATCH  it is older than the last. */
-MUST err raft_memory_storage_install(struct raft_memory_storage *self,
-                                     const struct raft_snapshot *snapshot);
+err raft_memory_storage_install(struct raft_memory_storage *self,
+                                const struct raft_snapshot *snapshot);
 /* Makes this the snapshot that followers get; the log stays. */
 void raft_memory_storage_set_snapshot(struct raft_memory_storage *self,
                                       const struct raft_snapshot *snapshot);
 /* Drops entries up to index, which is held. Fails: ERR_COMPACTED_LOG, ERR_NOT_FOUND. */
-MUST err raft_memory_storage_compact(struct raft_memory_storage *self, uint64_t index);
+err raft_memory_storage_compact(struct raft_memory_storage *self, uint64_t index);

@@ -2,7 +2,6 @@
  * at once, and its core runs only when it is told to. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct lone_member;

@@ -102,7 +102,7 @@ static void apply(struct raft *raft, const struct raft_entry *entries, size_t co
         struct raft_conf_state conf;
         if (entries[i].type != RAFT_ENTRY_NORMAL &&
             err_ok(raft_conf_change_decode(entries[i].type, entries[i].data, &change)))
-            (void)raft_apply_conf_change(raft, &change, &conf).code;
+            (void)raft_apply_conf_change(raft, &change, &conf);
     }
 }
 
@@ -128,7 +128,7 @@ static void work(struct raft *raft, struct raft_memory_storage *storage, bool as
         const struct raft_message *m = &ready.messages[i];
         for (size_t k = 0; k < m->response_count; k++)
             if (m->responses[k].to == 1)
-                (void)raft_step_local(raft, &m->responses[k]).code;
+                (void)raft_step_local(raft, &m->responses[k]);
     }
 }
 
@@ -142,7 +142,7 @@ static void run(struct program *program, struct raft *raft, struct raft_memory_s
         uint8_t op = take(program);
         if (op < 160) {
             take_parcel(program, &parcel);
-            (void)raft_step(raft, &parcel.message).code;
+            (void)raft_step(raft, &parcel.message);
         } else if (op < 200) {
             work(raft, storage, async);
         } else if (op < 215) {
@@ -150,9 +150,9 @@ static void run(struct program *program, struct raft *raft, struct raft_memory_s
         } else if (op < 225) {
             raft_campaign(raft);
         } else if (op < 235) {
-            (void)raft_propose(raft, take_bytes(program, 8), NULL).code;
+            (void)raft_propose(raft, take_bytes(program, 8), NULL);
         } else if (op < 240) {
-            (void)raft_read_index(raft, take_bytes(program, 8)).code;
+            (void)raft_read_index(raft, take_bytes(program, 8));
         } else if (op < 245) {
             raft_transfer_leader(raft, take(program) % 6);
         } else if (op < 250) {

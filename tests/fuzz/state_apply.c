@@ -50,7 +50,7 @@ static void half_apply(struct half *h, unsigned kind, struct bytes entry)
         enum state_conf_type type = (enum state_conf_type)(kind % 4);
         uint64_t id = entry.len ? entry.data[0] % 8 : 0;
         struct bytes context = entry.len ? bytes_skip(entry, 1) : entry;
-        (void)state_apply_conf_change(h->state, type, id, context).code;
+        (void)state_apply_conf_change(h->state, type, id, context);
         done = true;
     } else {
         (void)state_begin(h->state, entry);

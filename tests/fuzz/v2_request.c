@@ -36,14 +36,14 @@ static void decode(struct arena *arena, struct bytes stored)
     struct buf out;
     buf_init(&out, 0);
     if (err_ok(v2_event_decode(stored, 7, &event))) {
-        (void)!v2_put_event(&out, &event, 1).code;
+        (void)v2_put_event(&out, &event, 1);
         struct v2_event again;
         CHECK(err_ok(v2_event_decode(v2_event_encode(arena, &event), 7, &again)));
         CHECK(again.action == event.action && bytes_equal(again.path, event.path));
     }
     struct v2_node node;
     if (err_ok(v2_node_decode(stored, &node)))
-        (void)!v2_put_node_begin(&out, BYTES_LIT("/a"), &node, true, 1).code;
+        (void)v2_put_node_begin(&out, BYTES_LIT("/a"), &node, true, 1);
     buf_done(&out);
 }
 

@@ -19,9 +19,8 @@ bool list_begin(struct clients *self, unsigned who, struct node *member)
     uint64_t seq;
     bool known = view->applied_index <= oracle_last(sim->oracle);
     err e = known ? mvcc_view_seq_of(view->mvcc, revision, &seq) : ERR_AGAIN;
-    if (err_ok(e))
-        e = mvcc_pin_take(member_pins(member), seq, member_ms(member), &list->pin);
     if (err_ok(e)) {
+        mvcc_pin_take(member_pins(member), seq, member_ms(member), &list->pin);
         mvcc_pin_name(member_pins(member), &list->pin, &(struct mvcc_reader){.call = "Range"});
         struct mvcc_range_options options = {.span = mvcc_span_of(bytes_str("k"), bytes_str("l"))};
         mvcc_range_init(&list->range, &options, seq);

@@ -9,8 +9,7 @@ void histories_start(struct sim *sim);
 void histories_free(struct sim *sim);
 void histories_event(struct sim *sim);
 /* In place of startup_open. */
-MUST err histories_open(struct node *member, struct startup_config *startup,
-                        const char **ret_reason);
+err histories_open(struct node *member, struct startup_config *startup, const char **ret_reason);
 /* Whether the operator has given cause to refuse its start. */
 bool histories_excuse(const struct node *member);
 /* What the server does after a verdict. The member may be down afterwards. */

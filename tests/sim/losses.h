@@ -22,7 +22,7 @@ void losses_check_last(struct sim *sim);
 
 /* As the server's try to start: startup_open, with its replacement. The
  * member may have a new ID afterwards. */
-MUST err losses_open(struct node *member, struct startup_config *startup, const char **ret_reason);
+err losses_open(struct node *member, struct startup_config *startup, const char **ret_reason);
 /* Ends a process that waits between two such tries. */
 void losses_end_process(const struct node *member);
 /* Whether a start may fail so, and is to be tried again. Also in other profiles. */

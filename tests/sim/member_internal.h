@@ -52,7 +52,7 @@ struct life {
 };
 
 /* Opens what lies on the member's disk and puts a core over it. */
-MUST err member_assemble(struct node *self, struct life *life, const char **ret_reason);
+err member_assemble(struct node *self, struct life *life, const char **ret_reason);
 /* Asks the core to stop; another life follows, or none where it leaves. */
 void member_stop(struct node *self);
 /* member_join.c: what --initial-cluster says, and who answers one that has no log yet. */

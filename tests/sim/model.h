@@ -4,7 +4,6 @@
 
 #include "raft/types.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct sim;

@@ -56,7 +56,7 @@ static void make_dirs(const struct io_fs *fs)
 {
     static const char *const paths[] = {"/", "/data", MEMBER, STORES, SNAP};
     for (size_t i = 1; i < sizeof(paths) / sizeof(paths[0]); i++)
-        (void)io_mkdir(fs, IO_CWD, paths[i], 0700).code;
+        (void)io_mkdir(fs, IO_CWD, paths[i], 0700);
     for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
         sync_dir(fs, paths[i]);
 }

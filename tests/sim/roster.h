@@ -3,8 +3,6 @@
 
 #include "raft/types.h"
 
-#include <stdbool.h>
-
 #define ROSTER_MAX 64 /* members at a time */
 
 struct sim;

@@ -76,8 +76,8 @@ struct client_config {
 
 /* Fails: ERR_USAGE no endpoint at all; ERR_SYNTAX
  * where no endpoint can be understood. One bad endpoint among good ones is never connected. */
-MUST err client_new(struct io_loop *loop, const struct client_config *config,
-                    struct client **ret_client);
+err client_new(struct io_loop *loop, const struct client_config *config,
+               struct client **ret_client);
 /* Ends open calls Canceled. Does not wait for name lookups; one that has just ended is freed by
  * a task of the loop. Not from inside a callback. NULL is legal. */
 void client_free(struct client *self);

@@ -29,7 +29,7 @@ struct endpoint {
 
 /* Fails: ERR_SYNTAX (no port, another scheme); ERR_LIMIT (too long a name).
  * *ret_endpoint is filled with its text even then. */
-MUST err endpoint_parse(struct bytes text, struct endpoint *ret_endpoint);
+err endpoint_parse(struct bytes text, struct endpoint *ret_endpoint);
 void endpoint_done(struct endpoint *self);
 
 /* An endpoint without a scheme follows the first of its list, and then the client's TLS settings.

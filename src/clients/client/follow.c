@@ -8,7 +8,7 @@
 static struct endpoint read_endpoint(const char *text)
 {
     struct endpoint endpoint;
-    (void)endpoint_parse(bytes_str(text), &endpoint).code;
+    (void)endpoint_parse(bytes_str(text), &endpoint);
     endpoint_done(&endpoint);
     return endpoint;
 }

@@ -39,4 +39,4 @@ void hub_touch(struct hub *self);
 /* In the service: run again at at_ms at the latest. */
 void hub_wake_at(struct hub *self, uint64_t at_ms);
 /* A context that trusts the system's authorities. Fails: ERR_USAGE if OpenSSL cannot start. */
-MUST err hub_default_tls(struct hub *self, struct tls_context **ret_context);
+err hub_default_tls(struct hub *self, struct tls_context **ret_context);

@@ -43,8 +43,8 @@ struct client_page {
  * Fails, ret_page->failure told: ERR_SYNTAX base is no address, or what came is no HTTP;
  * ERR_MISMATCH TLS was refused; ERR_REFUSED, ERR_UNREACHABLE, ERR_NOT_FOUND (no such host),
  * ERR_TIMED_OUT, ERR_CLOSED, ERR_IO; ERR_LIMIT a body above CLIENT_PAGE_BYTES_MAX. */
-MUST err client_page_fetch(const struct client_page_request *request, struct arena *arena,
-                           struct client_page *ret_page);
+err client_page_fetch(const struct client_page_request *request, struct arena *arena,
+                      struct client_page *ret_page);
 
 /* ---- the same on the caller's loop, many at once ---- */
 

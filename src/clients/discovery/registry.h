@@ -32,5 +32,5 @@ struct registry_config {
  * that fail are repeated for ever. *ret_cluster has the form of --initial-cluster.
  * Fails, with *ret_reason: ERR_NOT_FOUND or ERR_SYNTAX for the size key; ERR_LIMIT if the cluster
  * is full; ERR_ACCESS if the password is refused; as client_new. */
-MUST err registry_join(const struct registry_config *config, struct arena *arena,
-                       const char **ret_cluster, const char **ret_reason);
+err registry_join(const struct registry_config *config, struct arena *arena,
+                  const char **ret_cluster, const char **ret_reason);

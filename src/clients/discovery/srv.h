@@ -34,5 +34,4 @@ struct srv_records srv_lookup(const char *service, const char *suffix, const cha
 const char *srv_records_failure(const struct srv_records *self, struct arena *arena);
 /* Appends the records of one DNS answer. Records without a host name or a port are left out.
  * Fails: ERR_NOT_FOUND if none is left; ERR_SYNTAX. */
-MUST err srv_records_parse(struct srv_records *self, struct bytes answer, bool tls,
-                           struct arena *arena);
+err srv_records_parse(struct srv_records *self, struct bytes answer, bool tls, struct arena *arena);

@@ -4,7 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-static _Thread_local char last_error[LIBRARY_ERROR_BYTES];
+static thread_local char last_error[LIBRARY_ERROR_BYTES];
 
 const char *coracle_error(void)
 {

@@ -30,8 +30,8 @@ struct grpc_proxy_config {
 struct grpc_proxy;
 
 /* Fails: as io_workers_new. */
-MUST err grpc_proxy_new(struct io_loop *loop, const struct grpc_proxy_config *config,
-                        struct grpc_proxy **ret_proxy);
+err grpc_proxy_new(struct io_loop *loop, const struct grpc_proxy_config *config,
+                   struct grpc_proxy **ret_proxy);
 /* Takes the descriptor and the session (NULL: plain). pages_only: gRPC calls are refused. */
 void grpc_proxy_accept(struct grpc_proxy *self, int fd, struct tls_session *session,
                        bool pages_only);

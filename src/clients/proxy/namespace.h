@@ -12,7 +12,7 @@
 void namespace_enter(struct bytes prefix, ProtobufCMessage *request, struct arena *arena);
 /* Takes the prefix off the keys of their responses, and of LeaseTimeToLive's. Keys of a lease that
  * lie outside the prefix are left out. Fails: as wire_decode. */
-MUST err namespace_leave(struct bytes prefix, const ProtobufCMessageDescriptor *descriptor,
-                         struct arena *arena, struct bytes *response);
+err namespace_leave(struct bytes prefix, const ProtobufCMessageDescriptor *descriptor,
+                    struct arena *arena, struct bytes *response);
 /* The range_end that covers all keys with the prefix. */
 struct bytes namespace_end(struct bytes prefix, struct arena *arena);

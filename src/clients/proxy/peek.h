@@ -22,7 +22,7 @@ struct watch_reply {
 struct wire_header peek_header(struct bytes response);
 /* Fails: ERR_SYNTAX, also if the events do not lie together in the order of their revisions.
  * All revisions of a good reply are at least 0 and below INT64_MAX. */
-MUST err peek_watch_reply(struct bytes response, struct watch_reply *ret_reply);
+err peek_watch_reply(struct bytes response, struct watch_reply *ret_reply);
 /* Takes the first event off the (not empty) events of a good reply. Returns its revision. */
 int64_t peek_event(struct bytes *events);
 /* Such events without those before the revision. */

@@ -73,7 +73,7 @@ static void stop_waiting(struct http_exchange *exchange)
 static void answer_all(struct waiters *waiters, unsigned status, const char *type,
                        struct bytes body)
 {
-    __auto_type respond = strcmp(type, TYPE_METRICS) == 0 ? compressed_response : http_response;
+    auto respond = strcmp(type, TYPE_METRICS) == 0 ? compressed_response : http_response;
     LIST_FOREACH_SAFE (node, after, &waiters->list) {
         struct http_exchange *exchange = LIST_ENTRY(node, struct waiter, node)->exchange;
         stop_waiting(exchange);

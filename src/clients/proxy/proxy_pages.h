@@ -14,7 +14,7 @@
 struct proxy_pages;
 
 /* Fails: as io_workers_new. */
-MUST err proxy_pages_new(struct proxy_context *proxy, struct proxy_pages **ret_pages);
+err proxy_pages_new(struct proxy_context *proxy, struct proxy_pages **ret_pages);
 /* After all exchanges have closed. */
 void proxy_pages_free(struct proxy_pages *self);
 void proxy_pages_serve(struct proxy_pages *self, struct http_exchange *exchange);

@@ -23,4 +23,4 @@ struct bytes registration_own_member(const struct grpc_proxy_config *config, str
 struct bytes registration_range(const struct grpc_proxy_config *config, struct arena *arena);
 /* Turns its response into a MemberListResponse. Values without an address are left out.
  * Fails: as wire_decode. */
-MUST err registration_members(struct arena *arena, struct bytes *response);
+err registration_members(struct arena *arena, struct bytes *response);

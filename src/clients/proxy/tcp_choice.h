@@ -4,8 +4,6 @@
 
 #include "base/prng.h"
 
-#include <stdbool.h>
-
 struct tcp_candidate {
     uint16_t priority, weight;
     bool usable;

@@ -30,8 +30,8 @@ struct tcp_gateway_config {
 struct tcp_gateway;
 
 /* Fails: as io_workers_new. */
-MUST err tcp_gateway_new(struct io_loop *loop, const struct tcp_gateway_config *config,
-                         struct tcp_gateway **ret_gateway);
+err tcp_gateway_new(struct io_loop *loop, const struct tcp_gateway_config *config,
+                    struct tcp_gateway **ret_gateway);
 /* Closes all connections. NULL is legal. */
 void tcp_gateway_free(struct tcp_gateway *self);
 /* Takes the descriptor of a client's connection. */

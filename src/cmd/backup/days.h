@@ -6,6 +6,6 @@
 #include <stdint.h>
 
 /* Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err days_parse(const char *text, int64_t *ret_ns);
+err days_parse(const char *text, int64_t *ret_ns);
 /* Returns an exit code, and has said its error. */
 int days_or_duration(const char *flag, const char *text, uint64_t min_ms, uint64_t *ret_ms);

@@ -13,7 +13,7 @@
 #define MOMENT_LATEST   "latest"
 
 /* Times are in milliseconds since 1970. Fails: ERR_SYNTAX; *ret_why is static. */
-MUST err moment_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms, const char **ret_why);
+err moment_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms, const char **ret_why);
 /* Says on stderr how it has understood a text that is not RFC 3339. Returns an exit code, and has
  * said its error. */
 int moment_of_flag(const char *flag, const char *text, uint64_t *ret_ms);

@@ -13,5 +13,5 @@ struct setting {
 
 /* *ret_last is the last assignment, or NULL.
  * Fails: ERR_SYNTAX, with a reason that follows the file's name and holds none of its text. */
-MUST err settings_file_parse(struct bytes text, struct arena *arena,
-                             const struct setting **ret_last, const char **ret_reason);
+err settings_file_parse(struct bytes text, struct arena *arena, const struct setting **ret_last,
+                        const char **ret_reason);

@@ -8,7 +8,7 @@
 /* Values above 2^42 ns (73 min) count as that. */
 #define HISTOGRAM_VALUE_BITS 42
 #define HISTOGRAM_STEP_BITS  7
-#define HISTOGRAM_CELLS      ((HISTOGRAM_VALUE_BITS - HISTOGRAM_STEP_BITS + 1) << HISTOGRAM_STEP_BITS)
+#define HISTOGRAM_CELLS ((HISTOGRAM_VALUE_BITS - HISTOGRAM_STEP_BITS + 1) << HISTOGRAM_STEP_BITS)
 
 struct histogram {
     uint64_t cells[HISTOGRAM_CELLS];

@@ -53,4 +53,4 @@ struct load_report {
 
 /* Fails: ERR_SYNTAX an endpoint is no address, ERR_UNREACHABLE, ERR_NOT_FOUND a pid is gone,
  * ERR_IO. */
-MUST err load_run(const struct load_config *config, struct load_report *ret_report);
+err load_run(const struct load_config *config, struct load_report *ret_report);

@@ -79,10 +79,10 @@ static uint64_t ms_of(const char *seconds, int64_t least_ms, const char *name, c
 
 static enum work_kind kind_of(const char *text, const char **bad)
 {
-    static const char *const names[] = {
-        [WORK_PUT] = "put",     [WORK_RANGE] = "range", [WORK_LIST] = "list",
-        [WORK_TXN] = "txn",     [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant",
-        [WORK_LOGIN] = "login", [WORK_FILL] = "fill"};
+    static const char *const names[] = {[WORK_PUT] = "put",     [WORK_RANGE] = "range",
+                                        [WORK_LIST] = "list",   [WORK_TXN] = "txn",
+                                        [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant",
+                                        [WORK_LOGIN] = "login", [WORK_FILL] = "fill"};
     for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (strcmp(text, names[i]) == 0)
             return (enum work_kind)i;

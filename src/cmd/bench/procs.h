@@ -15,4 +15,4 @@ struct procs_usage {
 };
 
 /* The sum over the processes. Fails: ERR_NOT_FOUND if one is not there. */
-MUST err procs_read(const pid_t *pids, unsigned count, struct procs_usage *ret_usage);
+err procs_read(const pid_t *pids, unsigned count, struct procs_usage *ret_usage);

@@ -37,5 +37,5 @@ void watchers_init(struct watchers *self, const struct watchers_config *config,
                    const struct work *work, void (*ready)(void *ctx), void *ctx);
 void watchers_done(struct watchers *self);
 /* The n-th connection of theirs. `token` may be NULL. Fails: ERR_CLOSED. */
-MUST err watchers_open(struct watchers *self, struct rpc_client *client, uint32_t n,
-                       const struct http_header *token);
+err watchers_open(struct watchers *self, struct rpc_client *client, uint32_t n,
+                  const struct http_header *token);

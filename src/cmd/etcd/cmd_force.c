@@ -131,12 +131,12 @@ static err keep_copy(struct host *host, const struct force_check *check, const c
                      &unused));
     err e = copy_member(host, boot->log_dir, unfinished);
     wal_log_free(log);
-    (void)io_rmdir(offline_fs(), IO_CWD, arena_printf(arena, "%s/member", folder)).code;
-    (void)io_rmdir(offline_fs(), IO_CWD, arena_printf(arena, "%s/wal", folder)).code;
+    (void)io_rmdir(offline_fs(), IO_CWD, arena_printf(arena, "%s/member", folder));
+    (void)io_rmdir(offline_fs(), IO_CWD, arena_printf(arena, "%s/wal", folder));
     if (err_ok(e)) /* replaces only what an undo has emptied */
         e = io_rename(offline_fs(), IO_CWD, unfinished, IO_CWD, folder);
     if (e.code)
-        (void)offline_remove_tree(IO_CWD, unfinished, COPY_DEPTH + 1).code;
+        (void)offline_remove_tree(IO_CWD, unfinished, COPY_DEPTH + 1);
     return e.code ? e : offline_sync_dir(parent);
 }
 

@@ -44,7 +44,7 @@ static err observe(struct force_check *self, const char **ret_reason)
         if (observation_is_empty(&self->seen))
             return refuse(ret_reason, TEXT("%s holds no data", self->host->config.data_dir));
         if (!self->host->facts.is_log_locked || tries == TRIES_BESIDE_MEMBER) {
-            (void)observation_explain(&self->seen, ret_reason).code;
+            (void)observation_explain(&self->seen, ret_reason);
             return ERR_USAGE;
         }
         close_files(self);

@@ -30,6 +30,6 @@ struct force_check {
 
 /* The host's settings have --force-new-cluster. Call force_check_done whatever the result.
  * Fails: any; *ret_reason is for people. */
-MUST err force_check_run(struct force_check *self, struct host *host, struct strings without,
-                         const char **ret_reason);
+err force_check_run(struct force_check *self, struct host *host, struct strings without,
+                    const char **ret_reason);
 void force_check_done(struct force_check *self);

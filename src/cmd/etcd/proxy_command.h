@@ -43,21 +43,20 @@ int proxy_command_main(const struct proxy_command *command, struct strings args)
 #define PROXY_REFUSE(self, ...) \
     ((self)->reason = arena_printf(&(self)->arena, __VA_ARGS__), ERR_USAGE)
 /* Logs that a guard has no effect. Fails: ERR_USAGE, unless --strict-guards=false. */
-MUST err proxy_process_idle_guard(struct proxy_process *self, const char *reason);
+err proxy_process_idle_guard(struct proxy_process *self, const char *reason);
 /* HOST:PORT; an empty host stands for all addresses. */
-MUST err proxy_process_resolve(struct proxy_process *self, const char *host_port,
-                               struct io_address *ret_address);
+err proxy_process_resolve(struct proxy_process *self, const char *host_port,
+                          struct io_address *ret_address);
 /* The members that --discovery-srv finds, or else those of --endpoints. A unix socket has port 0.
  * Refuses a member at the address `own`, because the proxy would call itself without end. */
-MUST err proxy_process_members(struct proxy_process *self, const struct io_address *own,
-                               struct srv_records *ret_members);
+err proxy_process_members(struct proxy_process *self, const struct io_address *own,
+                          struct srv_records *ret_members);
 /* Takes the address. */
-MUST err proxy_process_listen(struct proxy_process *self, const struct io_address *address,
-                              bool tls,
-                              void (*accepted)(void *ctx, int fd, struct tls_session *session),
-                              void *ctx);
+err proxy_process_listen(struct proxy_process *self, const struct io_address *address, bool tls,
+                         void (*accepted)(void *ctx, int fd, struct tls_session *session),
+                         void *ctx);
 /* Begins to accept on all addresses. tls: NULL if none needs it. */
-MUST err proxy_process_start(struct proxy_process *self, struct tls_monitor *tls);
+err proxy_process_start(struct proxy_process *self, struct tls_monitor *tls);
 
 /* Tells the service manager that the proxy is ready, and runs the loop until a signal arrives. */
 void proxy_process_serve(struct proxy_process *self);

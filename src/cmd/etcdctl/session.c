@@ -243,7 +243,7 @@ static int enqueue(struct session *self, const char *value, struct session_turn 
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     Etcdserverpb__RangeRequest get = ETCDSERVERPB__RANGE_REQUEST__INIT;
     Etcdserverpb__RequestOp then = ETCDSERVERPB__REQUEST_OP__INIT, *thens[] = {&then};
-    Etcdserverpb__RequestOp or = ETCDSERVERPB__REQUEST_OP__INIT, *ors[] = {& or };
+    Etcdserverpb__RequestOp or = ETCDSERVERPB__REQUEST_OP__INIT, *ors[] = {&or};
     Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
     const ProtobufCMessage *message = NULL;
     const ProtobufCBinaryData key = field_of_bytes(bytes_str(turn->key));

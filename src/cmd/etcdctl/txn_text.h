@@ -16,7 +16,7 @@
 #include "etcdserverpb.pb-c.h"
 
 /* Fails: ERR_SYNTAX, *ret_why says it in etcdctl's words. */
-MUST err txn_compare_parse(struct arena *arena, const char *line,
-                           Etcdserverpb__Compare **ret_compare, const char **ret_why);
+err txn_compare_parse(struct arena *arena, const char *line, Etcdserverpb__Compare **ret_compare,
+                      const char **ret_why);
 /* Fails: ERR_UNSUPPORTED if a word's escapes make a NUL: arguments are C's strings. */
-MUST err txn_words(struct arena *arena, const char *line, struct strings *ret_words);
+err txn_words(struct arena *arena, const char *line, struct strings *ret_words);

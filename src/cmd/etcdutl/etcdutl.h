@@ -16,7 +16,7 @@ int etcdutl_run_cert_renew(struct ctl *ctl, const void *options, struct strings 
 int etcdutl_run_cert_revoke(struct ctl *ctl, const void *options, struct strings args);
 int etcdutl_run_cert_show(struct ctl *ctl, const void *options, struct strings args);
 /* The NAMEs of the files NAME.crt in a directory, sorted. Fails: as io_open and io_list. */
-MUST err etcdutl_cert_names(const char *dir, struct arena *arena, struct strings *ret_names);
+err etcdutl_cert_names(const char *dir, struct arena *arena, struct strings *ret_names);
 
 struct hashkv_options {
     int64_t revision;

@@ -22,11 +22,11 @@ struct issued {
 };
 
 /* A missing file is an empty record. */
-MUST err issued_load(struct issued *self, const char *path, struct arena *arena,
-                     struct tls_reason *ret_reason);
+err issued_load(struct issued *self, const char *path, struct arena *arena,
+                struct tls_reason *ret_reason);
 /* Does nothing if the entry exists. Borrows both names. */
 void issued_add(struct issued *self, const char *authority, const char *name, const X509 *cert);
 bool issued_has(const struct issued *self, const char *name);
 /* Replaces the file if entries were added. */
-MUST err issued_save(struct issued *self, struct tls_reason *ret_reason);
+err issued_save(struct issued *self, struct tls_reason *ret_reason);
 void issued_done(struct issued *self);

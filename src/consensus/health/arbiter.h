@@ -8,7 +8,6 @@
  * Thread: one at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The weakest first. */

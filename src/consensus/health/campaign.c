@@ -282,7 +282,7 @@ static void take_turn(struct campaign *self)
                                            .to = judge->member_id,
                                            .from = self->leader,
                                            .term = raft_term(judge->raft)};
-        (void)raft_step(judge->raft, &order).code;
+        (void)raft_step(judge->raft, &order);
     } else if (haste_is_wanted(self) && judge_may_lead(judge) && !has_sole_candidate(self)) {
         raft_campaign(judge->raft);
     }

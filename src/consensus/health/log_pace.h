@@ -3,7 +3,6 @@
  * Thread: one at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The doctor's bound: the first one of the syncs' histogram above the recommended 10 ms. */

@@ -56,5 +56,4 @@ bool health_may_overlap(const struct health_cluster *self, enum health_step step
 
 /* health_keeps_quorum, after the rules of etcd's --strict-reconfig-check.
  * Fails: ERR_MEMBER_NOT_ENOUGH_STARTED, ERR_UNHEALTHY; ERR_LEARNER_NOT_READY for a promotion. */
-MUST err health_check_strictly(const struct health_cluster *self, enum health_step step,
-                               uint64_t id);
+err health_check_strictly(const struct health_cluster *self, enum health_step step, uint64_t id);

@@ -26,7 +26,6 @@
 
 #include "base/bytes.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum retry_habit { RETRIES_HARDLY, RETRIES_UP_TO_A_COUNT, RETRIES_UNTIL_DEADLINE };

@@ -42,7 +42,7 @@ static const struct row {
     {TROUBLE_LOG_SLOW, 0, NULL, "has a slow disk"},
     {TROUBLE_LACKS_USERS, SHOULD_NOT_LEAD, NULL, "differs from a peer in users or roles"},
 };
-_Static_assert(sizeof(rows) / sizeof(rows[0]) == TROUBLE_COUNT, "one row for each trouble");
+static_assert(sizeof(rows) / sizeof(rows[0]) == TROUBLE_COUNT, "one row for each trouble");
 
 bool troubles_imply(unsigned troubles, enum consequence consequence)
 {

@@ -8,8 +8,6 @@
 
 #include "base/bytes.h"
 
-#include <stdbool.h>
-
 enum trouble {
     /* What other members observe. */
     TROUBLE_UNREACHABLE = 1 << 0,

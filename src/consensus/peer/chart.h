@@ -39,7 +39,7 @@ const char *chart_setting(const Doctorpb__Chart *self, const char *flag);
  * chart from a socket must pass this. */
 bool chart_is_bounded(const Doctorpb__Chart *self);
 /* Reads a page. Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err chart_parse(struct bytes json, struct arena *arena, Doctorpb__Chart **ret_chart);
+err chart_parse(struct bytes json, struct arena *arena, Doctorpb__Chart **ret_chart);
 
 enum chart_scope {
     CHART_SCOPE_NETWORK,

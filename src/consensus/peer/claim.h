@@ -25,8 +25,8 @@
 void claim_write(const struct replace_claim *claim, struct arena *arena,
                  struct http_header ret_headers[CLAIM_HEADERS]);
 /* Names of headers are in any case. The URLs lie in the arena. Fails: ERR_SYNTAX. */
-MUST err claim_read(const struct http_header *headers, size_t count, struct arena *arena,
-                    struct replace_claim *ret_claim);
+err claim_read(const struct http_header *headers, size_t count, struct arena *arena,
+               struct replace_claim *ret_claim);
 
 /* What an answer other than 200 means. Never OK. */
-MUST err claim_refusal_read(unsigned status, struct bytes body);
+err claim_refusal_read(unsigned status, struct bytes body);

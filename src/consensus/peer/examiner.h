@@ -39,7 +39,7 @@ bool peer_examiner_serve(struct peer_examiner *self, struct http_exchange *excha
 /* The result is valid during the call. It is NULL if the examiner is being freed. */
 typedef void peer_examined_fn(void *ctx, const struct survey_result *result);
 /* `done` is called once, later. Fails: ERR_LIMIT. */
-MUST err peer_examiner_ask(struct peer_examiner *self, peer_examined_fn *done, void *ctx);
+err peer_examiner_ask(struct peer_examiner *self, peer_examined_fn *done, void *ctx);
 
 /* Fetches the chart of a member that has just connected. */
 void peer_examiner_greet(struct peer_examiner *self, uint64_t member_id);

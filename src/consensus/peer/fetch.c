@@ -45,10 +45,10 @@ static err parse(struct peer_fetch *self, const struct peer_conn *conn,
     }
     TRY(id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &result->cluster_id));
     result->origin = origin_parse(peer_conn_header(conn, ORIGIN_HEADER));
-    (void)id_parse(peer_conn_header(conn, TOKEN_HEADER), &result->token_digest).code;
+    (void)id_parse(peer_conn_header(conn, TOKEN_HEADER), &result->token_digest);
     result->applied_index = peer_index_parse(peer_conn_header(conn, "X-Raft-Index"));
     struct history history = {0};
-    (void)history_parse(peer_conn_header(conn, HISTORY_HEADER), &history).code;
+    (void)history_parse(peer_conn_header(conn, HISTORY_HEADER), &history);
     result->history_id = history.id;
     result->last_term = history.newest.term;
     result->last_index = history.newest.index;

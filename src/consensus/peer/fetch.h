@@ -61,16 +61,16 @@ struct peer_fetch_config {
 struct peer_fetch;
 
 /* Fails: ERR_LIMIT too many URLs; ERR_USAGE none. */
-MUST err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch **ret_fetch);
+err peer_fetch_start(const struct peer_fetch_config *config, struct peer_fetch **ret_fetch);
 /* Before `done`, which is then not called. Not from inside an event. NULL is legal. */
 void peer_fetch_cancel(struct peer_fetch *self);
 
 /* The answer to GET /members: an array of members, whatever their order.
  * Fails: ERR_SYNTAX; ERR_LIMIT more than MEMBERS_MAX. */
-MUST err peer_members_parse(struct bytes json, struct arena *arena, const struct member **ret_items,
-                            size_t *ret_count);
+err peer_members_parse(struct bytes json, struct arena *arena, const struct member **ret_items,
+                       size_t *ret_count);
 /* The answer to GET /version. Texts longer than their room: ERR_LIMIT. Fails: ERR_SYNTAX. */
-MUST err peer_version_parse(struct bytes json, struct peer_fetch_result *ret_result);
+err peer_version_parse(struct bytes json, struct peer_fetch_result *ret_result);
 
 /* The value of an X-Raft-Index header; 0 if it is absent or no number. */
 uint64_t peer_index_parse(struct bytes text);

@@ -97,7 +97,7 @@ static bool history_differs(struct peers *self, struct introduction said,
 static const char *compare_data(struct peers *self, struct introduction said)
 {
     struct history theirs = {0};
-    (void)history_parse(said.history, &theirs).code; /* etcd tells none */
+    (void)history_parse(said.history, &theirs); /* etcd tells none */
     struct origin their_origin = origin_parse(said.origin);
     theirs.has_unknown_origin = !their_origin.revision && !said.is_answer; /* some tell none */
     bool other_origin = origins_differ(self->origin, their_origin);
@@ -127,7 +127,7 @@ static struct introduction introduction_of(const struct http_exchange *exchange)
                                 .origin = http_exchange_header(exchange, ORIGIN_HEADER),
                                 .history = http_exchange_header(exchange, HISTORY_HEADER),
                                 .snapshot = http_exchange_header(exchange, SNAPSHOT_HEADER)};
-    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &said.id).code;
+    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &said.id);
     return said;
 }
 
@@ -205,7 +205,7 @@ const char *peer_request_incompatible(struct peers *self, const struct http_exch
     bool readable = err_ok(header_version(exchange, "X-Server-Version", &server)) &&
                     err_ok(header_version(exchange, "X-Min-Cluster-Version", &min));
     uint64_t from = 0;
-    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &from).code;
+    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &from);
     struct peer *peer = peers_find(self, from);
     struct bytes urls = http_exchange_header(exchange, "X-PeerURLs");
     if (!readable || cluster_version_compare(server, self->min_version) < 0 ||

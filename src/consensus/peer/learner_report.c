@@ -22,7 +22,7 @@ struct learner_report learner_report_read(struct bytes header)
     if (!blank)
         return report;
     *blank = '\0';
-    (void)learner_role_parse(text, &report.role).code; /* a later release's role: it waits */
+    (void)learner_role_parse(text, &report.role); /* a later release's role: it waits */
     unsigned long long limit = strtoull(blank + 1, &end, 10);
     report.has_limit = end != blank + 1 && limit <= UINT_MAX;
     report.limit = report.has_limit ? (unsigned)limit : 0;

@@ -135,7 +135,7 @@ static void send_question(struct line *self)
     struct peers *peers = self->leases->peers;
     const struct replica_lease_forward *what = &self->question->what;
     struct http_header headers[REQUEST_HEADERS_MAX];
-    _Static_assert(KEEP_ALIVE_FIELD_ID == TIME_TO_LIVE_FIELD_ID, "one encoding serves both");
+    static_assert(KEEP_ALIVE_FIELD_ID == TIME_TO_LIVE_FIELD_ID, "one encoding serves both");
     uint8_t ask[1 + VARINT_BYTES_MAX];
     uint8_t wrapped[sizeof(ask) + 2];
     bool alive = what->kind == LEASE_KEEP_ALIVE;

@@ -101,7 +101,7 @@ bool peer_conn_usable(const struct peer_conn *self);
 /* It still waits for the addresses of its host. */
 bool peer_conn_is_looking_up(const struct peer_conn *self);
 /* Fails: ERR_CLOSED. */
-MUST err peer_conn_fetch(struct peer_conn *self, const struct http_fetch_start *start);
+err peer_conn_fetch(struct peer_conn *self, const struct http_fetch_start *start);
 /* More of the body of a fetch that was begun with HTTP_LENGTH_UNKNOWN, copied; and its end. */
 void peer_conn_send(struct peer_conn *self, struct bytes piece);
 void peer_conn_send_end(struct peer_conn *self);

@@ -18,7 +18,7 @@ struct peer_url {
 };
 
 /* Fails: ERR_SYNTAX; ERR_LIMIT too long. */
-MUST err peer_url_init(struct peer_url *self, const char *text);
+err peer_url_init(struct peer_url *self, const char *text);
 void peer_url_done(struct peer_url *self);
 /* Whether both are dialled alike. Their texts are not read. */
 bool peer_url_equal(const struct peer_url *a, const struct peer_url *b);

@@ -111,7 +111,7 @@ struct peer_hash {
     struct peer_progress progress; /* when it answered; also beside an error */
 };
 /* Fails: ERR_SYNTAX. */
-MUST err peer_hash_parse(struct bytes json, struct peer_hash *ret_hash);
+err peer_hash_parse(struct bytes json, struct peer_hash *ret_hash);
 
 /* A state on its way here. */
 struct peer_snapshot_in;
@@ -215,8 +215,8 @@ struct peers_config {
 struct peers;
 
 /* Fails: ERR_SYNTAX a version is none, ERR_LIMIT. */
-MUST err peers_new(const struct peers_config *config, const struct peers_handler *handler,
-                   void *ctx, struct peers **ret_peers);
+err peers_new(const struct peers_config *config, const struct peers_handler *handler, void *ctx,
+              struct peers **ret_peers);
 /* Closes everything at once. Names that are being looked up come back to the loop later and free
  * themselves there. NULL is legal. */
 void peers_free(struct peers *self);

@@ -273,7 +273,7 @@ void peer_close_outdated(struct peer *self);
 
 /* ── ident.c ── */
 /* Major and minor of a version with whatever follows. Fails: ERR_SYNTAX. */
-MUST err peer_cluster_version_parse(struct bytes text, struct cluster_version *ret_version);
+err peer_cluster_version_parse(struct bytes text, struct cluster_version *ret_version);
 #define REQUEST_HEADERS_MAX 10u
 /* Of our requests; to: the X-Raft-To of streams, or NULL. */
 size_t peer_request_headers(struct peers *self, const char *to, const char *content_type,
@@ -422,6 +422,6 @@ bool peer_hashes_serve(struct peers *self, struct http_exchange *exchange, struc
 
 /* ── answers.c ── */
 /* The body of GET /members/hashkv. Fails: ERR_SYNTAX. */
-MUST err peer_hash_request_parse(struct bytes json, int64_t *ret_revision);
+err peer_hash_request_parse(struct bytes json, int64_t *ret_revision);
 /* The answer to /raft/probing. Fails: ERR_SYNTAX. */
-MUST err peer_probe_parse(struct bytes json, bool *ret_ok, int64_t *ret_wall_ns);
+err peer_probe_parse(struct bytes json, bool *ret_ok, int64_t *ret_wall_ns);

@@ -73,7 +73,7 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
         peer_works(peer);
     } else {
         uint64_t theirs = 0;
-        (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
+        (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs);
         if (err_ok(result))
             peer_refused(peer, "pipeline", status, peer_conn_body(conn), theirs);
         post_lost(self, err_ok(result) ? ERR_REFUSED : result);

@@ -196,7 +196,7 @@ static void serve_promotion(struct peers *self, const struct peer_conn *conn,
         return;
     }
     uint64_t from = 0;
-    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &from).code;
+    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &from);
     uint64_t number = keep(self, exchange, true);
     if (number)
         self->handler.promotion_asked(self->ctx, number, id,

@@ -63,7 +63,7 @@ static void post_begin(struct peers *self, struct http_exchange *exchange)
     post->collector = message_collector_new(POST_BYTES_MAX);
     post->last_ms = io_loop_now_ms(self->loop);
     list_push(&self->incoming, &post->node);
-    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &post->from).code;
+    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &post->from);
     if (!was_removed(self, post->from))
         peers_learn_remote(self, post->from, http_exchange_header(exchange, "X-PeerURLs"));
     http_exchange_stream_body(exchange);

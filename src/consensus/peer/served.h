@@ -7,7 +7,6 @@
 #include "base/map.h"
 #include "rpc/http.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The first field of whatever a served exchange carries as its data. It tells the kinds apart. */

@@ -22,5 +22,5 @@ void snapshot_head_done(struct snapshot_head *self);
 /* Takes what belongs to the head off the piece. *ret_whole: nothing more does, and the collector is
  * the caller's, to be ended and freed; NULL as long as some is missing.
  * Fails: ERR_LIMIT if the message is empty or too long. */
-MUST err snapshot_head_feed(struct snapshot_head *self, struct bytes *piece,
-                            struct message_collector **ret_whole);
+err snapshot_head_feed(struct snapshot_head *self, struct bytes *piece,
+                       struct message_collector **ret_whole);

@@ -66,11 +66,11 @@ void snapshot_in_begin(struct peers *self, struct http_exchange *exchange)
     in->peers = self;
     in->exchange = exchange;
     in->origin = origin_parse(http_exchange_header(exchange, ORIGIN_HEADER));
-    (void)history_parse(http_exchange_header(exchange, HISTORY_HEADER), &in->history).code;
+    (void)history_parse(http_exchange_header(exchange, HISTORY_HEADER), &in->history);
     in->last_ms = io_loop_now_ms(self->loop);
     /* The message holds etcd's v2 store, with up to two values for each of a thousand events. */
     snapshot_head_init(&in->head, PEER_FRAME_BYTES_MAX);
-    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &in->from).code;
+    (void)id_parse(http_exchange_header(exchange, "X-Server-From"), &in->from);
     if (!membership_was_removed(self->handler.view(self->ctx)->members, in->from))
         peers_learn_remote(self, in->from, http_exchange_header(exchange, "X-PeerURLs"));
     list_push(&self->snapshots_in, &in->node);

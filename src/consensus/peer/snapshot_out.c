@@ -305,7 +305,7 @@ static void on_fetched(void *ctx, struct peer_conn *conn, err result)
         return;
     }
     uint64_t theirs = 0;
-    (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs).code;
+    (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &theirs);
     peer_refused(peer, "snapshot", status, peer_conn_body(conn), theirs);
     end(self, ERR_REFUSED, NULL);
 }

@@ -40,10 +40,10 @@ struct stream_encoder {
 void stream_encoder_init(struct stream_encoder *self, enum peer_way way);
 /* Appends the frame of one message; on the append way it must be a MsgApp.
  * Fails: ERR_LIMIT of the buffer or the frame; nothing was appended then, the place stays. */
-MUST err stream_encoder_put(struct stream_encoder *self, const struct raft_message *message,
-                            struct buf *out);
+err stream_encoder_put(struct stream_encoder *self, const struct raft_message *message,
+                       struct buf *out);
 /* Fails: ERR_LIMIT. */
-MUST err stream_encoder_put_heartbeat(const struct stream_encoder *self, struct buf *out);
+err stream_encoder_put_heartbeat(const struct stream_encoder *self, struct buf *out);
 
 /* ---- Reading ---------------------------------------------------------------------------- */
 
@@ -65,7 +65,7 @@ struct stream_decoder *stream_decoder_new(const struct stream_decoder_config *co
 /* NULL is legal. Blobs live on with their references. */
 void stream_decoder_free(struct stream_decoder *self);
 /* Fails: ERR_SYNTAX, ERR_LIMIT: the stream is to be cut, and the decoder with it. */
-MUST err stream_decoder_feed(struct stream_decoder *self, struct bytes piece);
+err stream_decoder_feed(struct stream_decoder *self, struct bytes piece);
 /* Bytes held for the frame that is not whole yet. */
 size_t stream_decoder_held_bytes(const struct stream_decoder *self);
 
@@ -76,8 +76,7 @@ struct message_collector;
 struct message_collector *message_collector_new(size_t bytes_max);
 void message_collector_free(struct message_collector *self);
 /* Fails: ERR_LIMIT. */
-MUST err message_collector_feed(struct message_collector *self, struct bytes piece);
+err message_collector_feed(struct message_collector *self, struct bytes piece);
 size_t message_collector_bytes(const struct message_collector *self);
 /* The message, valid until the collector is freed. Once. Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err message_collector_end(struct message_collector *self,
-                               const struct raft_message **ret_message);
+err message_collector_end(struct message_collector *self, const struct raft_message **ret_message);

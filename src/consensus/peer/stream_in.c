@@ -103,7 +103,7 @@ static void on_response(void *ctx, struct peer_conn *conn, unsigned status)
     struct peer *peer = self->peer;
     buf_clear(&self->answer);
     self->theirs = 0;
-    (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &self->theirs).code;
+    (void)id_parse(peer_conn_header(conn, "X-Etcd-Cluster-ID"), &self->theirs);
     if (self->theirs == peer->peers->cluster_id && peer_answer_is_foreign(peer, conn)) {
         note_rejection(self);
         go_down(self, ERR_MISMATCH);
@@ -148,7 +148,7 @@ static void on_body(void *ctx, struct peer_conn *conn, struct bytes piece)
     if (self->conn != conn)
         return;
     if (!self->open) {
-        (void)buf_append(&self->answer, piece).code; /* longer than any refusal: cut */
+        (void)buf_append(&self->answer, piece); /* longer than any refusal: cut */
         return;
     }
     if (peer->has_other_history) { /* the two have parted since the stream was opened */

@@ -29,27 +29,27 @@ size_t raft_codec_entry_head(const struct raft_entry *entry,
                              uint8_t ret_head[RAFT_CODEC_ENTRY_HEAD_BYTES_MAX]);
 size_t raft_codec_entry_size(const struct raft_entry *entry);
 /* Fails: ERR_SYNTAX; ERR_LIMIT a number beyond RAFT_NUMBER_MAX. */
-MUST err raft_codec_entry_decode(struct bytes from, struct raft_entry *ret_entry);
+err raft_codec_entry_decode(struct bytes from, struct raft_entry *ret_entry);
 
 #define RAFT_CODEC_STATE_BYTES_MAX 33u
 size_t raft_codec_state_encode(const struct raft_hard_state *state,
                                uint8_t ret_bytes[RAFT_CODEC_STATE_BYTES_MAX]);
 /* Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err raft_codec_state_decode(struct bytes from, struct raft_hard_state *ret_state);
+err raft_codec_state_decode(struct bytes from, struct raft_hard_state *ret_state);
 
 /* Appends. Fails: ERR_LIMIT (buf). */
-MUST err raft_codec_conf_state_encode(const struct raft_conf_state *state, struct buf *buf);
+err raft_codec_conf_state_encode(const struct raft_conf_state *state, struct buf *buf);
 /* Fails: ERR_SYNTAX; ERR_LIMIT more than RAFT_MEMBERS_MAX ids in a list. */
-MUST err raft_codec_conf_state_decode(struct bytes from, struct raft_conf_state *ret_state);
+err raft_codec_conf_state_decode(struct bytes from, struct raft_conf_state *ret_state);
 
 /* Appends. Fails: ERR_LIMIT (buf). */
-MUST err raft_codec_snapshot_encode(const struct raft_snapshot *snapshot, struct buf *buf);
+err raft_codec_snapshot_encode(const struct raft_snapshot *snapshot, struct buf *buf);
 /* Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err raft_codec_snapshot_decode(struct bytes from, struct raft_snapshot *ret_snapshot);
+err raft_codec_snapshot_decode(struct bytes from, struct raft_snapshot *ret_snapshot);
 
 size_t raft_codec_message_size(const struct raft_message *message);
 /* Appends. Fails: ERR_LIMIT (buf); ERR_USAGE responses deeper than RAFT_CODEC_DEPTH_MAX. */
-MUST err raft_codec_message_encode(const struct raft_message *message, struct buf *buf);
+err raft_codec_message_encode(const struct raft_message *message, struct buf *buf);
 /* Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err raft_codec_message_decode(struct bytes from, struct arena *arena,
-                                   struct raft_message *ret_message);
+err raft_codec_message_decode(struct bytes from, struct arena *arena,
+                              struct raft_message *ret_message);

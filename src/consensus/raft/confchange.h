@@ -35,24 +35,28 @@ const char *raft_conf_refusal_text(enum raft_conf_refusal refusal);
 
 /* Does what the change says: leaves, enters or changes simply. *ret_conf is untouched unless the
  * change is fine; it may be the same object as conf. */
-MUST enum raft_conf_refusal raft_conf_apply(const struct raft_conf_state *conf,
-                                            const struct raft_conf_change *change,
-                                            struct raft_conf_state *ret_conf);
-MUST enum raft_conf_refusal raft_conf_simple(const struct raft_conf_state *conf,
-                                             const struct raft_conf_single *changes, size_t count,
-                                             struct raft_conf_state *ret_conf);
-MUST enum raft_conf_refusal raft_conf_enter(const struct raft_conf_state *conf, bool auto_leave,
-                                            const struct raft_conf_single *changes, size_t count,
-                                            struct raft_conf_state *ret_conf);
-MUST enum raft_conf_refusal raft_conf_leave(const struct raft_conf_state *conf,
-                                            struct raft_conf_state *ret_conf);
+[[nodiscard]] enum raft_conf_refusal raft_conf_apply(const struct raft_conf_state *conf,
+                                                     const struct raft_conf_change *change,
+                                                     struct raft_conf_state *ret_conf);
+[[nodiscard]] enum raft_conf_refusal raft_conf_simple(const struct raft_conf_state *conf,
+                                                      const struct raft_conf_single *changes,
+                                                      size_t count,
+                                                      struct raft_conf_state *ret_conf);
+[[nodiscard]] enum raft_conf_refusal raft_conf_enter(const struct raft_conf_state *conf,
+                                                     bool auto_leave,
+                                                     const struct raft_conf_single *changes,
+                                                     size_t count,
+                                                     struct raft_conf_state *ret_conf);
+[[nodiscard]] enum raft_conf_refusal raft_conf_leave(const struct raft_conf_state *conf,
+                                                     struct raft_conf_state *ret_conf);
 
 /* RAFT_CONF_FINE, RAFT_CONF_TOO_MANY or RAFT_CONF_INVALID. */
-MUST enum raft_conf_refusal raft_conf_check(const struct raft_conf_state *conf);
+[[nodiscard]] enum raft_conf_refusal raft_conf_check(const struct raft_conf_state *conf);
 bool raft_conf_is_joint(const struct raft_conf_state *conf);
 /* Does the change ask to leave a joint configuration? */
 bool raft_conf_change_leaves(const struct raft_conf_change *change);
 /* Everyone named, voters and learners; false: more than RAFT_MEMBERS_MAX. */
-MUST bool raft_conf_members(const struct raft_conf_state *conf, struct raft_id_set *ret_members);
+[[nodiscard]] bool raft_conf_members(const struct raft_conf_state *conf,
+                                     struct raft_id_set *ret_members);
 /* "voters=(2 3)&&(1) learners=(4) learners_next=(1) autoleave" */
 void raft_conf_text(const struct raft_conf_state *conf, char *ret_text, size_t size);

@@ -42,7 +42,7 @@ uint64_t raft_log_first_index(const struct raft_log *self);
 uint64_t raft_log_last_index(const struct raft_log *self);
 uint64_t raft_log_last_term(const struct raft_log *self);
 /* Fails: ERR_COMPACTED_LOG, ERR_NOT_FOUND (beyond the last). */
-MUST err raft_log_term(const struct raft_log *self, uint64_t index, uint64_t *ret_term);
+err raft_log_term(const struct raft_log *self, uint64_t index, uint64_t *ret_term);
 bool raft_log_matches(const struct raft_log *self, uint64_t index, uint64_t term);
 /* Is a log that ends in (index, term) at least as new as ours? (R 5.4.1) */
 bool raft_log_is_up_to_date(const struct raft_log *self, uint64_t index, uint64_t term);
@@ -54,16 +54,16 @@ void raft_log_find_conflict(const struct raft_log *self, uint64_t index, uint64_
 /* Entries lo .. hi-1, limited by max_bytes and RAFT_ENTRIES_MAX but at least one. They stay in the
  * log's scratch array until the next call. The caller owns one reference to each.
  * Fails: ERR_COMPACTED_LOG, and what the storage fails with. */
-MUST err raft_log_slice(struct raft_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes,
-                        const struct raft_entry **ret_entries, size_t *ret_count);
+err raft_log_slice(struct raft_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes,
+                   const struct raft_entry **ret_entries, size_t *ret_count);
 
 /* A follower's append. The entries must be consecutive and follow (index, term). *ret_last is the
  * last index now known to equal the leader's; commit is accepted up to that index.
  * Fails: ERR_NOT_FOUND  (index, term) is not in our log; ERR_MISMATCH  they contradict an entry
  *        that is committed. */
-MUST err raft_log_try_append(struct raft_log *self, uint64_t index, uint64_t term,
-                             const struct raft_entry *entries, size_t count, uint64_t commit,
-                             uint64_t *ret_last);
+err raft_log_try_append(struct raft_log *self, uint64_t index, uint64_t term,
+                        const struct raft_entry *entries, size_t count, uint64_t commit,
+                        uint64_t *ret_last);
 /* index <= last; a lower one is ignored. True: committed rose. */
 bool raft_log_commit_to(struct raft_log *self, uint64_t index);
 /* Drops everything, goes on after the snapshot. */

@@ -56,8 +56,8 @@ struct log_cache {
 };
 
 /* Fails: ERR_CORRUPT if the entries are not one run that ends at last_index. */
-MUST err log_cache_init(struct log_cache *self, const struct log_cache_source *older,
-                        const struct log_cache_start *start, size_t bytes_max);
+err log_cache_init(struct log_cache *self, const struct log_cache_source *older,
+                   const struct log_cache_start *start, size_t bytes_max);
 void log_cache_done(struct log_cache *self);
 /* Durable from now on; replaces what is at and after the first. entries[0].index <= last + 1. */
 void log_cache_append(struct log_cache *self, const struct raft_entry *entries, size_t count);

@@ -124,7 +124,7 @@ err raft_recv_proposal(struct raft *self, const struct raft_message *m)
         for (size_t i = 0; i < m->entry_count; i++)
             if (entries[i].type != RAFT_ENTRY_NORMAL &&
                 err_ok(raft_conf_change_decode(entries[i].type, entries[i].data, &change)))
-                (void)raft_apply_conf_change(self, &change, &conf).code;
+                (void)raft_apply_conf_change(self, &change, &conf);
     }
     raft_broadcast_append(self);
     return OK;

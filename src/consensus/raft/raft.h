@@ -159,8 +159,8 @@ struct raft_ready {
 /* storage is copied, its ctx must outlive the raft.
  * Fails: ERR_USAGE (config), ERR_CORRUPT (hard state, membership or `applied` contradict the log),
  *        what the storage fails with. */
-MUST err raft_new(const struct raft_config *config, const struct raft_storage *storage,
-                  struct raft **ret_raft);
+err raft_new(const struct raft_config *config, const struct raft_storage *storage,
+             struct raft **ret_raft);
 /* NULL is legal. */
 void raft_free(struct raft *self);
 
@@ -193,10 +193,10 @@ int raft_compare_log(const struct raft *self, const struct raft_message *request
  *        ERR_NOT_FOUND an answer from someone who is no member
  *        ERR_PROPOSAL_DROPPED, ERR_NO_LEADER, ERR_LIMIT  a proposal or a read that a member
  *                      forwarded, as raft_propose and raft_read_index. */
-MUST err raft_step(struct raft *self, const struct raft_message *message);
+err raft_step(struct raft *self, const struct raft_message *message);
 /* Delivers a response of a MsgStorageAppend or MsgStorageApply that is addressed to this node, once
  * the work is done. Fails: ERR_MISMATCH, ERR_NOT_FOUND as above. */
-MUST err raft_step_local(struct raft *self, const struct raft_message *response);
+err raft_step_local(struct raft *self, const struct raft_message *response);
 
 /* Proposes entries (term and index are not looked at); all or none. A follower forwards them to
  * the leader; whether they arrive is not known.
@@ -204,27 +204,26 @@ MUST err raft_step_local(struct raft *self, const struct raft_message *response)
  * Fails: ERR_PROPOSAL_DROPPED  no leader, leadership being transferred, over max_uncommitted_size,
  *                              forwarding disabled, leader removed
  *        ERR_MISMATCH          a membership change among them does not decode */
-MUST err raft_propose_entries(struct raft *self, const struct raft_entry *entries, size_t count);
+err raft_propose_entries(struct raft *self, const struct raft_entry *entries, size_t count);
 /* The same with the entries of a MsgProp, whose type, sender and receiver are filled in. A follower
  * forwards its term and borrowed fields too. A term other than 0 must be the present one; the
  * entries then enter a log in that term or never. */
-MUST err raft_propose_message(struct raft *self, struct raft_message message);
-MUST err raft_propose(struct raft *self, struct bytes data, struct raft_blob *blob);
+err raft_propose_message(struct raft *self, struct raft_message message);
+err raft_propose(struct raft *self, struct bytes data, struct raft_blob *blob);
 /* v1: as a ConfChange entry (exactly one change, transition auto), which every etcd understands.
  * A change that may not be made now enters the log as an empty entry. */
-MUST err raft_propose_conf_change(struct raft *self, const struct raft_conf_change *change,
-                                  bool v1);
+err raft_propose_conf_change(struct raft *self, const struct raft_conf_change *change, bool v1);
 /* To be called for each committed membership entry, in order, when it is applied, unless the
  * application rejects it. *ret_state: the configuration that now holds.
  * Fails: ERR_MISMATCH  the change is not legal here; nothing changed. */
-MUST err raft_apply_conf_change(struct raft *self, const struct raft_conf_change *change,
-                                struct raft_conf_state *ret_state);
+err raft_apply_conf_change(struct raft *self, const struct raft_conf_change *change,
+                           struct raft_conf_state *ret_state);
 
 /* Asks for an index that a linearizable read must wait for; the answer is a read state with this
  * context, of at most RAFT_CONTEXT_BYTES_MAX bytes. Reads get lost with messages and leaders: the
  * caller asks again, with a new context. All reads asked for since the last ready share a round.
  * Fails: ERR_NO_LEADER, ERR_LIMIT (context too long, or too many reads waiting). */
-MUST err raft_read_index(struct raft *self, struct bytes context);
+err raft_read_index(struct raft *self, struct bytes context);
 
 /* Asks the leader to hand over; given up after an election timeout. */
 void raft_transfer_leader(struct raft *self, uint64_t to);
@@ -244,7 +243,7 @@ void raft_report_snapshot(struct raft *self, uint64_t peer, bool ok);
 
 bool raft_has_ready(const struct raft *self);
 /* Fails: what storage->entries fails with; then nothing was taken. */
-MUST err raft_ready_take(struct raft *self, struct raft_ready *ret_ready);
+err raft_ready_take(struct raft *self, struct raft_ready *ret_ready);
 /* Synchronous mode: all that the last ready asks for is done. */
 void raft_advance(struct raft *self);
 /* Asynchronous mode, instead of giving MsgStorageApplyResp to raft_step_local: all committed
@@ -315,7 +314,7 @@ bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
  * ignores that snapshot, and its caller must take it. Commits may wait until it has arrived.
  * Fails: ERR_AGAIN if the others are no quorum with room on their disks, or while another member
  * waits for a snapshot. */
-MUST err raft_renew_peer(struct raft *self, uint64_t peer);
+err raft_renew_peer(struct raft *self, uint64_t peer);
 /* An unfit member says so in each heartbeat answer, and raft_heir passes it over. It may still win
  * an election. */
 void raft_set_unfit(struct raft *self, bool unfit);

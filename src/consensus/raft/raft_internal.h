@@ -161,7 +161,7 @@ err raft_recv_heartbeat(struct raft *self, const struct raft_message *m);
 /* Follower, at a tick: sends the acknowledgement that idle_acks_wait delayed. */
 void raft_acknowledge_due(struct raft *self);
 /* The sender leads this term: follow it. Fails: ERR_MISMATCH  somebody else does. */
-MUST err raft_follow(struct raft *self, const struct raft_message *m);
+err raft_follow(struct raft *self, const struct raft_message *m);
 
 /* recv_snapshot.c */
 err raft_recv_snapshot(struct raft *self, const struct raft_message *m);
@@ -197,7 +197,7 @@ void raft_switch_conf(struct raft *self, const struct raft_conf_state *conf, uin
 void raft_auto_leave(struct raft *self, uint64_t applied);
 
 /* step.c */
-MUST err raft_step_any(struct raft *self, const struct raft_message *m);
+err raft_step_any(struct raft *self, const struct raft_message *m);
 
 /* ready.c */
 void raft_entries_applied(struct raft *self, uint64_t index);

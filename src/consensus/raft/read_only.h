@@ -36,8 +36,8 @@ void raft_read_only_done(struct raft_read_only *self);
 /* For a new leadership: drops all reads and restarts the positions. */
 void raft_read_only_reset(struct raft_read_only *self);
 /* Fails: ERR_LIMIT  too many wait, or the context is too long. */
-MUST err raft_read_only_add(struct raft_read_only *self, uint64_t from, struct bytes context,
-                            uint64_t index);
+err raft_read_only_add(struct raft_read_only *self, uint64_t from, struct bytes context,
+                       uint64_t index);
 /* The first entry of the term is committed: those that wait get their index. */
 void raft_read_only_release(struct raft_read_only *self, uint64_t index);
 /* The position of the newest read; 0: none waits. */

@@ -92,7 +92,7 @@ struct raft_id_set {
 
 bool raft_id_set_has(const struct raft_id_set *self, uint64_t id);
 /* Returns false if the set is full. Adding a member again changes nothing. */
-MUST bool raft_id_set_add(struct raft_id_set *self, uint64_t id);
+[[nodiscard]] bool raft_id_set_add(struct raft_id_set *self, uint64_t id);
 void raft_id_set_remove(struct raft_id_set *self, uint64_t id);
 bool raft_id_set_equal(const struct raft_id_set *a, const struct raft_id_set *b);
 

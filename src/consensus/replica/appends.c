@@ -255,7 +255,7 @@ static void append_finish(struct replica *self, struct append *a)
         struct raft_message *m = a->responses[i];
         if (m->to == self->member_id) {
             /* Raft refuses a response whose entries were replaced meanwhile. */
-            (void)raft_step_local(self->raft, m).code;
+            (void)raft_step_local(self->raft, m);
             raft_message_free(m);
             continue;
         }

@@ -181,7 +181,7 @@ static void ask(struct replica *self)
     self->barriers.round_sent_ms = self->now_ms;
     bytes_put_be64(context, self->barriers.round_id);
     /* Without a leader there is nobody to ask: asked again later. */
-    (void)raft_read_index(self->raft, bytes_of(context, sizeof(context))).code;
+    (void)raft_read_index(self->raft, bytes_of(context, sizeof(context)));
 }
 
 /* To await the round in flight would cost a read half a round trip on average. Under steady reads

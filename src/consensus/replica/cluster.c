@@ -2,7 +2,7 @@
 #include "replica/replica_internal.h"
 #include "state/v2_history.h"
 
-_Static_assert(MEMBERS_MAX <= RAFT_MEMBERS_MAX, "raft can name them all");
+static_assert(MEMBERS_MAX <= RAFT_MEMBERS_MAX, "raft can name them all");
 
 const struct membership *cluster_members(const struct replica *self)
 {
@@ -65,7 +65,7 @@ err cluster_propose_own(struct replica *self, struct bytes data)
 
 void cluster_propose_or_drop(struct replica *self, struct bytes data)
 {
-    (void)cluster_propose_own(self, data).code;
+    (void)cluster_propose_own(self, data);
 }
 
 /* Proposes this member's name and client URLs until the applied membership shows them. A leader's

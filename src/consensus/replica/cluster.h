@@ -15,7 +15,7 @@ const struct membership *cluster_members(const struct replica *self);
 void cluster_tick(struct replica *self);
 void cluster_hasten_readiness(struct replica *self);
 /* Gives an entry to raft at once, with no retry and no reply. On a follower raft forwards it. */
-MUST err cluster_propose_own(struct replica *self, struct bytes data);
+err cluster_propose_own(struct replica *self, struct bytes data);
 /* The same, for a caller whose timer repeats a dropped proposal. */
 void cluster_propose_or_drop(struct replica *self, struct bytes data);
 bool cluster_is_published(const struct replica *self);

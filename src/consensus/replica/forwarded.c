@@ -203,7 +203,7 @@ static void hold(struct replica *self, const struct raft_message *message,
 static void step(struct replica *self, const struct raft_message *message, bool overlaps)
 {
     if (message->entry_count && is_admitted(self, message, overlaps))
-        (void)raft_step(self->raft, message).code; /* refused: as if it had been lost */
+        (void)raft_step(self->raft, message); /* refused: as if it had been lost */
 }
 
 void forwarded_take(struct replica *self, const struct raft_message *message)

@@ -22,7 +22,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica;
@@ -32,7 +31,7 @@ enum learner_role { LEARNER_WAIT, LEARNER_PROMOTE, LEARNER_REPLICA, LEARNER_ROLE
 /* "wait", "promote", "replica". */
 const char *learner_role_name(enum learner_role role);
 /* Fails: ERR_SYNTAX. */
-MUST err learner_role_parse(const char *name, enum learner_role *ret_role);
+err learner_role_parse(const char *name, enum learner_role *ret_role);
 
 /* A member's settings. Members of etcd report zeros. */
 struct learner_report {
@@ -56,6 +55,6 @@ void learners_barrier_ended(struct replica *self, err error);
 bool learners_is_replica(const struct replica *self, uint64_t id);
 bool learners_has_reported(const struct replica *self, uint64_t id);
 /* Fails: ERR_LEARNER_LIMITS_DIFFER (rule 4); ERR_NOT_CAPABLE if a member would crash on one. */
-MUST err learners_check_addable(const struct replica *self);
+err learners_check_addable(const struct replica *self);
 /* How many learners could be added now. */
 unsigned learners_places(const struct replica *self);

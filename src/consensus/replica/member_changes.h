@@ -22,8 +22,7 @@ bool members_change_is_under_way(struct replica *self);
 bool members_change_must_wait(const struct replica *self);
 /* Call one of these two just before raft gets a change. overlaps: another was under way when it
  * arrived. Fails: as health_check_strictly. */
-MUST err members_check_own(const struct replica *self, struct raft_conf_single change,
-                           bool overlaps);
+err members_check_own(const struct replica *self, struct raft_conf_single change, bool overlaps);
 bool members_admit_forwarded(const struct replica *self, struct raft_conf_single change,
                              bool overlaps);
 void members_run(struct replica *self);

@@ -285,7 +285,7 @@ void publish_hand_out(struct replica *self)
         /* No sweep runs between apply and here, so the changes that the results refer to still
          * exist. */
         if (r->seq_min)
-            (void)mvcc_pin_take(pins, r->seq_min, self->now_ms, &r->pin).code;
+            mvcc_pin_take(pins, r->seq_min, self->now_ms, &r->pin);
         r->next = self->effects.replies;
         self->effects.replies = r;
     }

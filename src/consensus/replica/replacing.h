@@ -35,7 +35,7 @@ struct replace_claim {
 /* Whether the claim is worth a call to its URLs.
  * Fails: ERR_CLUSTER_ID_MISMATCH, ERR_PEER_UNCERTIFIED; ERR_MEMBER_ELSEWHERE if the member has
  * other URLs; ERR_AGAIN if this member has never heard of it. */
-MUST err replacing_admit(const struct replica_view *view, const struct replace_claim *claim);
+err replacing_admit(const struct replica_view *view, const struct replace_claim *claim);
 
 /* Takes the next step. Call it after a read barrier, so that the membership is the cluster's. One
  * REPLY_MEMBER answers. It may fail as replacing_admit and replica_change_members do, with
@@ -46,7 +46,7 @@ void replica_replace_member(struct replica *self, uint64_t token, const struct r
 /* Whether this member would be replaced if it stopped now, as far as it can tell.
  * Fails: ERR_UNHEALTHY, ERR_TOO_MANY_LEARNERS, as learners_check_addable; ERR_UNSUPPORTED if no
  * connected member serves claims. */
-MUST err replica_check_replaceable(const struct replica *self);
+err replica_check_replaceable(const struct replica *self);
 
 /* Whether a quorum will store writes if this member stops. It found its log damaged at damaged_ms.
  * Another member may be about to stop for the same reason, and neither could start again. So only

@@ -120,12 +120,12 @@ struct replica_config {
     size_t log_cache_bytes_max; /* newest entries kept in memory; 0: 2 MiB */
     unsigned apply_ops_max;     /* a pass; 0: 512 */
     bool revoke_has_priority;   /* LeaseRevoke is accepted up to twice backlog_max */
-    unsigned backlog_max;      /* committed − applied beyond it, if 5 s behind: too many requests;
-                                * 0: 5000 */
-    size_t flush_bytes;        /* a flush is asked for at this much; 0: 1 MiB */
-    unsigned flush_ms;         /* or this long after the first change; 0: 100 */
-    bool lease_checkpoints;    /* the leader notes what remains of long leases, for the next */
-    bool renewals_await_apply; /* of all committed entries, not only of their lease's revoke */
+    unsigned backlog_max;       /* committed − applied beyond it, if 5 s behind: too many requests;
+                                 * 0: 5000 */
+    size_t flush_bytes;         /* a flush is asked for at this much; 0: 1 MiB */
+    unsigned flush_ms;          /* or this long after the first change; 0: 100 */
+    bool lease_checkpoints;     /* the leader notes what remains of long leases, for the next */
+    bool renewals_await_apply;  /* of all committed entries, not only of their lease's revoke */
     struct replica_compaction compaction; /* automatic; of zeros: none */
     uint64_t (*clock_ns)(void); /* for histograms of what applying takes, nothing else; NULL: none
                                  * are kept */
@@ -147,7 +147,7 @@ struct replica_config {
 
 /* Fails: ERR_CORRUPT if the pieces contradict each other (commit beyond the log, applied
  * behind the log's first entry): the caller then still owns config->state. */
-MUST err replica_new(const struct replica_config *config, struct replica **ret_replica);
+err replica_new(const struct replica_config *config, struct replica **ret_replica);
 /* Histograms of the core's own. Once, before threads start. */
 void replica_register_metrics(void);
 /* No guard may be held and no append may be with the log. */

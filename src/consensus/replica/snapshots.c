@@ -111,7 +111,7 @@ bool replica_step_snapshot(struct replica *self, const struct raft_message *mess
     self->now_ms = now_ms;
     if (self->snapshots.installing || !message->snapshot || self->stopping)
         return false;
-    (void)raft_step(self->raft, message).code; /* refused: as if it had been lost */
+    (void)raft_step(self->raft, message); /* refused: as if it had been lost */
     if (replaces_lost_store(self, message->snapshot))
         self->snapshots.covered = raft_message_copy(message);
     else if (raft_pending_snapshot(self->raft) != message->snapshot->index)

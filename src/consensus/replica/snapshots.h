@@ -16,7 +16,7 @@ struct snapshots {
 };
 
 /* raft's storage call. */
-MUST err snapshots_offer(void *ctx, struct raft_snapshot *ret_snapshot);
+err snapshots_offer(void *ctx, struct raft_snapshot *ret_snapshot);
 void snapshots_take(struct replica *self, const struct raft_message *message);
 /* Whether the message must be dropped because a snapshot is being staged. */
 bool snapshots_ignore(const struct replica *self, const struct raft_message *message);

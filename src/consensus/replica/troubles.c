@@ -2,7 +2,7 @@
 #include "replica/replica_internal.h"
 #include "state/alarms.h"
 
-_Static_assert(MEMBERS_MAX <= HEALTH_MEMBERS_MAX, "a record for each member");
+static_assert(MEMBERS_MAX <= HEALTH_MEMBERS_MAX, "a record for each member");
 
 static unsigned when(bool holds, enum trouble trouble)
 {

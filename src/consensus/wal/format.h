@@ -59,7 +59,7 @@ struct wal_record {
  * Fails: ERR_NOT_FOUND the length is 0 or fewer than 8 bytes of input are left: the end;
  *        ERR_TORN the frame reaches past the input;
  *        ERR_CORRUPT it is none that etcd or we would have written. */
-MUST err wal_record_parse(struct bytes input, struct wal_record *ret_record);
+err wal_record_parse(struct bytes input, struct wal_record *ret_record);
 
 /* The bytes before a record's data: frame head, type, crc and, with data, its tag and length.
  * At most WAL_HEAD_BYTES_MAX; *ret_pad zeros follow the data. Returns how many. */

@@ -112,11 +112,10 @@ struct wal_log_bootstrap {
 };
 
 /* Whether there is a log (a directory with a segment in it). Fails: ERR_ACCESS, ERR_IO. */
-MUST err wal_log_exists(const struct io_fs *fs, const char *dir, bool *ret_exists);
+err wal_log_exists(const struct io_fs *fs, const char *dir, bool *ret_exists);
 /* Makes dir if it is missing, and gives the first segment its name once it is synced.
  * Fails: ERR_EXISTS there is a log; ERR_DISK_FULL; ERR_ACCESS; ERR_IO. */
-MUST err wal_log_create(const struct wal_log_config *config,
-                        const struct wal_log_bootstrap *bootstrap);
+err wal_log_create(const struct wal_log_config *config, const struct wal_log_bootstrap *bootstrap);
 /* Whether the directory holds no more than wal_log_create, finished or not, leaves there for
  * this bootstrap. False if a member has written to that log, or if it cannot be read. */
 bool wal_log_is_unused(const struct wal_log_config *config,
@@ -138,23 +137,23 @@ struct wal_log_recovery {
  * last segment's head, not yet compared with the others, and lives as long as the log. It is
  * BYTES_NONE if that head cannot be read.
  * Fails: ERR_NOT_FOUND no log; ERR_LOCKED another process has it; ERR_ACCESS; ERR_IO. */
-MUST err wal_log_lock(const struct wal_log_config *config, struct wal_log **ret_log,
-                      struct bytes *ret_metadata);
+err wal_log_lock(const struct wal_log_config *config, struct wal_log **ret_log,
+                 struct bytes *ret_metadata);
 /* Reads a locked log, on any one thread; changes nothing on the disk, so that a refusal
  * (wal/start.h) leaves all evidence. ret_fault is filled on ERR_CORRUPT, and on ERR_IO if the
  * device has not returned some bytes. Entries and terms can be read from now on. After a failure
  * only wal_log_free is legal. Fails: ERR_CORRUPT; the errors of io/file.h. */
-MUST err wal_log_read(struct wal_log *self, struct wal_log_recovery *ret_recovery,
-                      struct wal_fault *ret_fault);
+err wal_log_read(struct wal_log *self, struct wal_log_recovery *ret_recovery,
+                 struct wal_fault *ret_fault);
 /* wal_log_lock, then wal_log_read. */
-MUST err wal_log_open(const struct wal_log_config *config, struct wal_log **ret_log,
-                      struct wal_log_recovery *ret_recovery, struct wal_fault *ret_fault);
+err wal_log_open(const struct wal_log_config *config, struct wal_log **ret_log,
+                 struct wal_log_recovery *ret_recovery, struct wal_fault *ret_fault);
 /* Cuts the torn tail (a copy is kept as NAME.broken), zeroes to the segment's end and syncs;
  * makes the spare anew. From now on batches may be submitted.
  * Fails: ERR_DISK_FULL, ERR_IO. */
-MUST err wal_log_prepare(struct wal_log *self);
+err wal_log_prepare(struct wal_log *self);
 /* Starts the log's thread. Fails: ERR_LIMIT. */
-MUST err wal_log_start(struct wal_log *self);
+err wal_log_start(struct wal_log *self);
 /* Finishes what was submitted, writes a mark, syncs, joins the thread. Completions still come. */
 void wal_log_stop(struct wal_log *self);
 /* Call wal_log_stop first if the thread was started. No entry that was read from the log may
@@ -174,11 +173,11 @@ bool wal_log_is_full(const struct wal_log *self);
  * with one reference each. Core.
  * entries fails: ERR_COMPACTED_LOG; ERR_CORRUPT (wal_log_read_fault says where);
  * ERR_LIMIT, ERR_IO the segment cannot be mapped. */
-MUST err wal_log_entries(struct wal_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes,
-                         size_t room, struct raft_entry *ret_entries, size_t *ret_count);
+err wal_log_entries(struct wal_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+                    struct raft_entry *ret_entries, size_t *ret_count);
 /* Whether such a read would find its pages in memory. If not, a worker brings them in. Core. */
 bool wal_log_prefetch(struct wal_log *self, uint64_t lo, uint64_t max_bytes);
-MUST err wal_log_term(const struct wal_log *self, uint64_t index, uint64_t *ret_term);
+err wal_log_term(const struct wal_log *self, uint64_t index, uint64_t *ret_term);
 uint64_t wal_log_first_index(const struct wal_log *self);
 uint64_t wal_log_last_index(const struct wal_log *self);
 /* Lasts until its segment is released. */
@@ -201,7 +200,7 @@ void wal_log_release(struct wal_log *self, uint64_t index);
  * the metadata and the state from memory. All earlier ones can then be released, and the damaged
  * one is not recycled. Fails: ERR_NOT_FOUND if the newest segment was deleted. Somebody may be
  * emptying the directory then, and no file must be made in it. */
-MUST err wal_log_drop_begin(struct wal_log *self, struct wal_name damaged);
+err wal_log_drop_begin(struct wal_log *self, struct wal_name damaged);
 /* Core: call until it returns 0, which says that those segments are durably gone. Before that, it
  * returns the index that must be released, or UINT64_MAX while the new segment has no batch. */
 uint64_t wal_log_drop_step(struct wal_log *self);

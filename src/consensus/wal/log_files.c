@@ -163,7 +163,7 @@ static err spare_make(struct wal_log *self, int *ret_file)
         io_close(fs, file);
         /* On a full disk, do not keep the part that was allocated. */
         if (err_is(e, ERR_DISK_FULL))
-            (void)io_unlink(fs, self->dir, LOG_SPARE_NAME).code;
+            (void)io_unlink(fs, self->dir, LOG_SPARE_NAME);
         return e;
     }
     *ret_file = file;
@@ -217,7 +217,7 @@ void log_files_after_sync(struct wal_log *self)
         return;
     self->spare_zeroed_to = to;
     if (err_ok(log_files_zero(fs, self->spare_file, from, to)))
-        (void)io_range(fs, self->spare_file, IO_RANGE_START, from, to - from).code;
+        (void)io_range(fs, self->spare_file, IO_RANGE_START, from, to - from);
 }
 
 /* ---- from one segment to the next ------------------------------------------------------------ */
@@ -225,7 +225,7 @@ void log_files_after_sync(struct wal_log *self)
 void log_files_measure_disk(struct wal_log *self)
 {
     uint64_t bytes = 0;
-    (void)io_free_room(self->config.fs, self->dir, &bytes).code;
+    (void)io_free_room(self->config.fs, self->dir, &bytes);
     atomic_store(&self->free_bytes, bytes);
 }
 
@@ -273,7 +273,7 @@ static err fresh_file(struct wal_log *self, char ret_name[WAL_NAME_BYTES], int *
     }
     if (!err_ok(e)) {
         io_close(fs, file);
-        (void)io_unlink(fs, self->dir, ret_name).code;
+        (void)io_unlink(fs, self->dir, ret_name);
         return e;
     }
     *ret_file = file;
@@ -301,7 +301,7 @@ static err head_write(struct wal_log *self, const char *from, const char *to, ui
         log_fatal(self, "writing the head of a segment", to, e);
     wal_plan_return(&self->plan, &before);
     io_close(fs, file);
-    (void)io_unlink(fs, self->dir, from).code; /* else it is zeroed anew before it is used */
+    (void)io_unlink(fs, self->dir, from); /* else it is zeroed anew before it is used */
     int taken = LOG_SPARE_TAKEN;
     (void)atomic_compare_exchange_strong(&self->spare_state, &taken, LOG_SPARE_NO_ROOM);
     return e;

@@ -180,13 +180,13 @@ void log_thread_wake(void *ctx);
 /* Whether `bytes` more fit into the open segment, growing its file where one batch is larger than
  * any segment. */
 bool log_files_fit(const struct wal_log *self, uint64_t bytes);
-MUST err log_files_grow(struct wal_log *self, uint64_t bytes);
+err log_files_grow(struct wal_log *self, uint64_t bytes);
 /* Closes the open segment, whose bytes are all synced, and opens the next one.
  * Fails: ERR_DISK_FULL, a lack of descriptors, nothing changed then; all else is fatal. */
-MUST err log_files_cut(struct wal_log *self);
+err log_files_cut(struct wal_log *self);
 /* Call before the plan is written. If small writes reach a part of the segment that was only
  * allocated, this writes zeros ahead of them. Fails: as io_write. */
-MUST err log_files_before_write(struct wal_log *self);
+err log_files_before_write(struct wal_log *self);
 /* Call once the batches are reported. Writes a piece of the spare's zeros, if one is due. */
 void log_files_after_sync(struct wal_log *self);
 /* Starts to make a spare where one will be needed soon. */
@@ -201,7 +201,7 @@ void log_files_done(struct wal_log *self);
 void log_held_add(struct wal_log *self, struct wal_name name, int file);
 void log_files_measure_disk(struct wal_log *self);
 /* Zeroes [from, to) with real zeros, paced. */
-MUST err log_files_zero(const struct io_fs *fs, int file, uint64_t from, uint64_t to);
+err log_files_zero(const struct io_fs *fs, int file, uint64_t from, uint64_t to);
 
 /* log_read.c */
 void log_segment_add(struct wal_log *self, struct wal_name name, uint64_t bytes);

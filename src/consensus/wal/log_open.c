@@ -103,7 +103,7 @@ static err bootstrap_write(const struct wal_log_config *config, int dir, struct 
     if (err_ok(e))
         e = io_rename(fs, dir, tmp, dir, name);
     if (!err_ok(e)) {
-        (void)io_unlink(fs, dir, tmp).code;
+        (void)io_unlink(fs, dir, tmp);
         return e;
     }
     return io_sync_dir(fs, dir);

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 
-_Static_assert(IO_SCRUB_NAME_BYTES >= WAL_NAME_BYTES, "a segment's name fits a report");
+static_assert(IO_SCRUB_NAME_BYTES >= WAL_NAME_BYTES, "a segment's name fits a report");
 
 /* ---- the worker ------------------------------------------------------------------------------ */
 

@@ -9,7 +9,6 @@
 
 #include "base/err.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -40,11 +39,10 @@ uint64_t wal_places_last_index(const struct wal_places *self);
 uint64_t wal_places_last_term(const struct wal_places *self);
 /* Records the place of entry `index`, and forgets all entries from that index on.
  * Fails: ERR_CORRUPT where index is not in base + 1 … last + 1. */
-MUST err wal_places_put(struct wal_places *self, uint64_t index, uint64_t term,
-                        struct wal_place place);
+err wal_places_put(struct wal_places *self, uint64_t index, uint64_t term, struct wal_place place);
 /* Forgets what is at or below index (at most the last); its term stays known. */
 void wal_places_release(struct wal_places *self, uint64_t index);
 /* Fails: ERR_COMPACTED_LOG below the base; ERR_NOT_FOUND above the last. */
-MUST err wal_places_term(const struct wal_places *self, uint64_t index, uint64_t *ret_term);
+err wal_places_term(const struct wal_places *self, uint64_t index, uint64_t *ret_term);
 /* Fails: ERR_COMPACTED_LOG at or below the base; ERR_NOT_FOUND above the last. */
-MUST err wal_places_get(const struct wal_places *self, uint64_t index, struct wal_place *ret_place);
+err wal_places_get(const struct wal_places *self, uint64_t index, struct wal_place *ret_place);

@@ -60,12 +60,12 @@ void wal_plan_open(struct wal_plan *self, uint64_t sequence);
 /* Plans a mark, if everything before is synced and the last record is not a mark already. */
 void wal_plan_mark(struct wal_plan *self);
 /* Fails: ERR_LIMIT, the record would exceed WAL_RECORD_BYTES_MAX; nothing is added. */
-MUST err wal_plan_entry(struct wal_plan *self, const struct raft_entry *entry,
-                        struct wal_place *ret_place);
+err wal_plan_entry(struct wal_plan *self, const struct raft_entry *entry,
+                   struct wal_place *ret_place);
 /* An empty state is not written; neither term nor commit ever goes backwards. */
 void wal_plan_state(struct wal_plan *self, const struct raft_hard_state *state);
 /* Fails: ERR_LIMIT. */
-MUST err wal_plan_snapshot(struct wal_plan *self, const struct wal_snapshot *snapshot);
+err wal_plan_snapshot(struct wal_plan *self, const struct wal_snapshot *snapshot);
 /* If the plan ends in a page that it is the first to touch, adds zeros up to that page's end. They
  * do not count in `bytes`, and no record may follow them. If the page has left the cache, the
  * kernel would otherwise read it from the disk while the commit waits. */

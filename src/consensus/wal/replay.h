@@ -82,18 +82,18 @@ void wal_replay_done(struct wal_replay *self);
 /* One segment, in order; `bytes` is the whole file, zeros at its end may be left out. ret_tail
  * only for the last.
  * Fails: ERR_CORRUPT, `fault` says where; a torn tail is no error. */
-MUST err wal_replay_segment(struct wal_replay *self, struct wal_name name, struct bytes bytes,
-                            bool is_last, struct wal_tail *ret_tail);
+err wal_replay_segment(struct wal_replay *self, struct wal_name name, struct bytes bytes,
+                       bool is_last, struct wal_tail *ret_tail);
 /* In place of wal_replay_segment, for bytes that were once durable: one record, in order. It is the
  * segment's record of this number, lies at `offset`, and begins `rest`. Gives its length.
  * Fails: ERR_TORN if `rest` ends inside the record; ERR_CORRUPT. */
-MUST err wal_replay_record(struct wal_replay *self, struct wal_name name, unsigned number,
-                           uint64_t offset, struct bytes rest, size_t *ret_len);
+err wal_replay_record(struct wal_replay *self, struct wal_name name, unsigned number,
+                      uint64_t offset, struct bytes rest, size_t *ret_len);
 /* The newest valid snapshot record; index 0 where there is none but the first. */
 struct wal_snapshot wal_replay_snapshot(const struct wal_replay *self);
 /* The index at which a restore began this log. 0 if none did, or if the first segment is gone. */
 uint64_t wal_replay_restored_index(const struct wal_replay *self);
 /* Decodes the entry at a place of a segment's bytes and verifies it.
  * Fails: ERR_CORRUPT. The entry's data lies in `segment`. */
-MUST err wal_entry_at(struct bytes segment, struct wal_place place, uint64_t index, uint64_t term,
-                      struct raft_entry *ret_entry);
+err wal_entry_at(struct bytes segment, struct wal_place place, uint64_t index, uint64_t term,
+                 struct raft_entry *ret_entry);

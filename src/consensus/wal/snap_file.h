@@ -10,6 +10,6 @@
 #include "raft/types.h"
 
 /* Appends. Fails: ERR_LIMIT of the buffer. */
-MUST err snap_file_encode(const struct raft_snapshot *snapshot, struct buf *out);
+err snap_file_encode(const struct raft_snapshot *snapshot, struct buf *out);
 /* The snapshot's data lies in the file's bytes. Fails: ERR_CORRUPT, ERR_SYNTAX, ERR_LIMIT. */
-MUST err snap_file_decode(struct bytes file, struct raft_snapshot *ret_snapshot);
+err snap_file_decode(struct bytes file, struct raft_snapshot *ret_snapshot);

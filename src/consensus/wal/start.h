@@ -16,7 +16,6 @@
  * Thread: any.  Owns: nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

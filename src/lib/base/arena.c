@@ -11,10 +11,10 @@
 #define BLOCK_BYTES ((size_t)4096)
 
 struct arena_block {
-    _Alignas(16) struct arena_block *older;
+    alignas(16) struct arena_block *older;
     size_t cap;
     void *adopted; /* not NULL: these are the block's `cap` bytes, and it has no data */
-    _Alignas(16) uint8_t data[];
+    alignas(16) uint8_t data[];
 };
 
 static struct arena_block *block_new(size_t cap, struct arena_block *older)

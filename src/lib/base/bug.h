@@ -6,8 +6,6 @@
  * Thread: any; bug_planted is set before other threads start. */
 #pragma once
 
-#include <stdbool.h>
-
 enum bug {
     BUG_NONE,
 #define X(name, text) BUG_##name,

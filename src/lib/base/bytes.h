@@ -2,7 +2,6 @@
  * Thread: any.  Owns: nothing; whoever hands one out says how long it lives. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <signal.h>
-#include <stdbool.h>
 
 /* Call it first in main. It leaves signals alone that are ignored or handled, as by a sanitizer. */
 void crash_prepare(void);

@@ -1,6 +1,6 @@
 #include "base/duration.h"
 
-#include <stdbool.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -65,8 +65,7 @@ static err parse_part(const char **text, uint64_t *ret_ns)
     uint64_t whole = 0;
     unsigned digits = 0;
     for (; is_digit(*p); p++, digits++)
-        if (__builtin_mul_overflow(whole, 10, &whole) ||
-            __builtin_add_overflow(whole, (uint64_t)(*p - '0'), &whole))
+        if (ckd_mul(&whole, whole, 10) || ckd_add(&whole, whole, (uint64_t)(*p - '0')))
             return ERR_LIMIT;
     uint64_t part = 0;
     uint64_t scale = 1;
@@ -86,8 +85,7 @@ static err parse_part(const char **text, uint64_t *ret_ns)
             continue;
         uint64_t ns;
         uint64_t fraction = (uint64_t)((unsigned __int128)part * units[i].ns / scale);
-        if (__builtin_mul_overflow(whole, units[i].ns, &ns) ||
-            __builtin_add_overflow(ns, fraction, &ns))
+        if (ckd_mul(&ns, whole, units[i].ns) || ckd_add(&ns, ns, fraction))
             return ERR_LIMIT;
         *text = p + len;
         *ret_ns = ns;
@@ -111,7 +109,7 @@ err duration_parse(const char *text, int64_t *ret_ns)
     while (*text) {
         uint64_t ns;
         TRY(parse_part(&text, &ns));
-        if (__builtin_add_overflow(sum, ns, &sum) || sum > (uint64_t)INT64_MAX + minus)
+        if (ckd_add(&sum, sum, ns) || sum > (uint64_t)INT64_MAX + minus)
             return ERR_LIMIT;
     }
     *ret_ns = (int64_t)(minus ? -sum : sum);

@@ -13,7 +13,7 @@
 size_t duration_text(int64_t ns, char out[DURATION_TEXT_MAX]);
 /* Units ns, us (also µs), ms, s, m, h; fractions; a sign; a bare `0`.
  * Fails: ERR_SYNTAX; ERR_LIMIT if it does not fit an int64 of nanoseconds. */
-MUST err duration_parse(const char *text, int64_t *ret_ns);
+err duration_parse(const char *text, int64_t *ret_ns);
 
 /* In milliseconds, rounded up; 0 for a span that is not positive. */
 static inline uint64_t duration_ms(int64_t ns)

@@ -51,8 +51,8 @@ struct epoch_slot *epoch_register(struct epoch *self)
 
 struct epoch_slot *epoch_thread_slot(struct epoch *self)
 {
-    static _Thread_local struct epoch *epoch;
-    static _Thread_local struct epoch_slot *slot;
+    static thread_local struct epoch *epoch;
+    static thread_local struct epoch_slot *slot;
     if (epoch != self) {
         slot = epoch_register(self);
         epoch = self;

@@ -1,15 +1,13 @@
 /* The result of whatever can fail because the world misbehaves.
- * A struct, so that `return 0` does not compile and a dropped result is a warning.
+ * A struct, so that `return 0` does not compile and a dropped result is a warning. A caller
+ * that drops one on purpose casts it to void.
  * One row an error in err_table.h: name, gRPC code, text.
  * Thread: any.  Owns: nothing. */
 #pragma once
 
-#include <stdbool.h>
-
-#define MUST     __attribute__((warn_unused_result))
 #define AUTO(fn) __attribute__((cleanup(fn)))
 
-typedef struct {
+typedef struct [[nodiscard]] {
     int code;
 } err;
 
@@ -22,12 +20,8 @@ enum err_code {
 };
 
 #define OK                  ((err){0})
-#define X(name, grpc, text) static const err name = {name##_};
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wunused-const-variable"
-#pragma GCC diagnostic ignored "-Wunused-variable"
+#define X(name, grpc, text) [[maybe_unused]] constexpr err name = {name##_};
 #include "base/err_table.h"
-#pragma GCC diagnostic pop
 #undef X
 
 #define TRY(e)                                   \
@@ -38,11 +32,11 @@ enum err_code {
     } while (0)
 
 /* Moves a pointer out of its AUTO variable. */
-#define TAKE(p)                  \
-    __extension__({              \
-        __auto_type take_ = (p); \
-        (p) = NULL;              \
-        take_;                   \
+#define TAKE(p)           \
+    __extension__({       \
+        auto take_ = (p); \
+        (p) = NULL;       \
+        take_;            \
     })
 
 static inline bool err_is(err e, err other)

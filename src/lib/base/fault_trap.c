@@ -6,7 +6,7 @@
 #include <setjmp.h>
 #include <signal.h>
 
-static _Thread_local sigjmp_buf *volatile way_out;
+static thread_local sigjmp_buf *volatile way_out;
 static struct sigaction segv_before, bus_before;
 
 void fault_trap_escape(void)

@@ -1,7 +1,6 @@
 #include "base/huge_pages.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <sys/prctl.h>
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

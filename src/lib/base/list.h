@@ -1,7 +1,6 @@
 /* Doubly linked ring, links inside the objects. Owns nothing. Thread: one at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct list {
@@ -9,7 +8,7 @@ struct list {
     struct list *prev;
 };
 
-#define LIST_ENTRY(node, type, member) ((type *)(void *)((char *)(node)-offsetof(type, member)))
+#define LIST_ENTRY(node, type, member) ((type *)(void *)((char *)(node) - offsetof(type, member)))
 #define LIST_FOREACH(node, head) \
     for (struct list *node = (head)->next; node != (head); node = node->next)
 #define LIST_FOREACH_SAFE(node, after, head)                                    \

@@ -3,7 +3,6 @@
  * Owns: its table, not the values. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

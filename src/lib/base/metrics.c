@@ -67,11 +67,11 @@ double metric_bucket_bound(const struct metric *self, unsigned bucket)
 /* ---- Lanes ------------------------------------------------------------------------------- */
 
 struct metric_lane {
-    _Alignas(LANE_ALIGN_BYTES) struct metric_cells cells;
+    alignas(LANE_ALIGN_BYTES) struct metric_cells cells;
 };
 
 static atomic_bool lanes_taken[METRIC_LANES];
-static _Thread_local unsigned own_lane; /* counted from 1; 0: none */
+static thread_local unsigned own_lane; /* counted from 1; 0: none */
 
 void metrics_take_lane(void)
 {

@@ -97,7 +97,7 @@ void metrics_page_begin(struct metrics_page *self);
 void metrics_order(void);
 /* The next lines, until about so many bytes have come to out. *ret_more false: that was the end.
  * Fails: ERR_LIMIT of the buffer. */
-MUST err metrics_page_put(struct metrics_page *self, struct buf *out, size_t bytes, bool *ret_more);
+err metrics_page_put(struct metrics_page *self, struct buf *out, size_t bytes, bool *ret_more);
 void metrics_page_done(struct metrics_page *self);
 /* The whole at once. Fails: ERR_LIMIT of the buffer. */
-MUST err metrics_text(struct buf *out);
+err metrics_text(struct buf *out);

@@ -1,6 +1,6 @@
 #include "base/number.h"
 
-#include <stdbool.h>
+#include <stdckdint.h>
 
 #define NO_DIGIT 36
 
@@ -70,8 +70,7 @@ bool number_take(struct bytes *text, unsigned base, uint64_t max, uint64_t *ret_
         unsigned digit = (unsigned)digit_of((char)text->data[len]);
         if (digit >= base)
             break;
-        if (__builtin_mul_overflow(number, base, &number) ||
-            __builtin_add_overflow(number, digit, &number))
+        if (ckd_mul(&number, number, base) || ckd_add(&number, number, digit))
             return false;
     }
     if (len == 0 || number > max)

@@ -8,9 +8,9 @@
 
 /* Base 0 takes the prefixes 0x, 0o, 0b and 0, and an underscore between digits.
  * Fails: ERR_SYNTAX; ERR_LIMIT if the number is out of range. */
-MUST err number_read_signed(const char *text, int base, int64_t *ret_number);
+err number_read_signed(const char *text, int base, int64_t *ret_number);
 /* The same, without a sign. */
-MUST err number_read_unsigned(const char *text, int base, uint64_t *ret_number);
+err number_read_unsigned(const char *text, int base, uint64_t *ret_number);
 
 /* Reads a text of digits alone. False if it is empty, holds anything else, or is above max. */
 bool number_from_bytes(struct bytes text, unsigned base, uint64_t max, uint64_t *ret_number);

@@ -101,7 +101,7 @@ struct pages_memo *pages_memo_new(size_t map_bytes)
 
 static bool is_trusted(uint64_t known, size_t pages, uint64_t now_ms)
 {
-    static _Thread_local size_t unverified;
+    static thread_local size_t unverified;
     unverified += pages;
     if (unverified >= VERIFY_ONE_IN) {
         unverified = 0;

@@ -4,7 +4,6 @@
 #include "base/prng.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <time.h>
@@ -24,7 +23,7 @@ struct pauses {
 
 static struct pauses *of_this_thread(void)
 {
-    static _Thread_local struct pauses pauses;
+    static thread_local struct pauses pauses;
     static _Atomic uint64_t threads;
     if (!pauses.is_ready) {
         const char *seed = getenv("CORACLE_PAUSES");

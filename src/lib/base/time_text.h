@@ -10,4 +10,4 @@
 /* Writes nanoseconds since 1970 in UTC and returns the length. */
 size_t time_text_format(uint64_t wall_ns, char ret_text[TIME_TEXT_BYTES]);
 /* Takes any time zone. Fails: ERR_SYNTAX, also for years outside 1970 to 2261. */
-MUST err time_text_parse(struct bytes text, int64_t *ret_wall_ns);
+err time_text_parse(struct bytes text, int64_t *ret_wall_ns);

@@ -22,11 +22,10 @@ struct url_list {
 
 /* One URL; space around it is dropped. Fails: ERR_SYNTAX, and *ret_reason says why in etcd's words
  * (arena). */
-MUST err url_parse(struct arena *arena, struct bytes text, struct url *ret_url,
-                   const char **ret_reason);
+err url_parse(struct arena *arena, struct bytes text, struct url *ret_url, const char **ret_reason);
 /* A comma list, sorted by text as etcd sorts them, and without repeats. */
-MUST err url_list_parse(struct arena *arena, struct bytes text, struct url_list *ret_list,
-                        const char **ret_reason);
+err url_list_parse(struct arena *arena, struct bytes text, struct url_list *ret_list,
+                   const char **ret_reason);
 bool url_list_has(const struct url_list *self, const struct url *url);
 /* The texts joined by commas. */
 const char *url_list_join(struct arena *arena, const struct url_list *self);

@@ -39,20 +39,19 @@ struct flag {
 };
 
 /* A row of a table, which ends with an empty one; the member's type is checked. */
-#define FLAG_ROW_(kind_, type_, struct_, member_, name_, short_, initial_, help_)                  \
-    {                                                                                              \
-        .name = (name_), .shorthand = (short_), .kind = (kind_), .initial = (initial_),            \
-        .offset = offsetof(struct_, member_) + 0 * sizeof(&((struct_ *)0)->member_ == (type_ *)0), \
-        .help = (help_)                                                                            \
-    }
+#define FLAG_ROW_(kind_, type_, struct_, member_, name_, short_, initial_, help_)               \
+    {.name = (name_),                                                                           \
+     .shorthand = (short_),                                                                     \
+     .kind = (kind_),                                                                           \
+     .initial = (initial_),                                                                     \
+     .offset = offsetof(struct_, member_) + 0 * sizeof(&((struct_ *)0)->member_ == (type_ *)0), \
+     .help = (help_)}
 #define BOOL_FLAG(s, member, name, help) \
     FLAG_ROW_(FLAG_BOOL, bool, s, member, name, 0, "false", help)
 #define STRING_FLAG(s, member, name, initial, help) \
     FLAG_ROW_(FLAG_STRING, const char *, s, member, name, 0, initial, help)
-#define SECRET_FLAG(s, member, name, help)                                     \
-    {                                                                          \
-        name, 0, FLAG_STRING, "", offsetof(s, member), help, .is_secret = true \
-    }
+#define SECRET_FLAG(s, member, name, help) \
+    {name, 0, FLAG_STRING, "", offsetof(s, member), help, .is_secret = true}
 #define INT_FLAG(s, member, name, initial, help) \
     FLAG_ROW_(FLAG_INT, int64_t, s, member, name, 0, initial, help)
 #define DURATION_FLAG(s, member, name, initial, help) \
@@ -72,8 +71,8 @@ void flag_set_init(struct flag_set *self, const struct flag *flags, void *values
 /* Without values: for usage texts and for finding what a flag takes. */
 struct flag_set flag_set_of(const struct flag *flags);
 /* Sets one value from text. Fails: ERR_SYNTAX, *ret_why in Go's words. */
-MUST err flag_set_value(struct flag_set *self, unsigned index, const char *text,
-                        struct arena *arena, const char **ret_why);
+err flag_set_value(struct flag_set *self, unsigned index, const char *text, struct arena *arena,
+                   const char **ret_why);
 /* The value as a text that flag_set_value reads. */
 const char *flag_value_text(const struct flag_set *self, unsigned index, struct arena *arena);
 bool flag_given(const struct flag_set *self, const char *name);
@@ -82,16 +81,15 @@ bool flag_given(const struct flag_set *self, const char *name);
  * no flag goes to *ret_rest in order, of which *ret_dash stood before "--" (UINT_MAX: there is
  * none). --help and -h set *ret_help.
  * Fails: ERR_SYNTAX, *ret_why in Go's words. */
-MUST err flags_parse(struct flag_set *sets, unsigned set_count, struct strings args,
-                     struct arena *arena, struct strings *ret_rest, unsigned *ret_dash,
-                     bool *ret_help, const char **ret_why);
+err flags_parse(struct flag_set *sets, unsigned set_count, struct strings args, struct arena *arena,
+                struct strings *ret_rest, unsigned *ret_dash, bool *ret_help, const char **ret_why);
 /* Index of the first argument that is neither a flag nor a flag's value; args.count: none. Flags
  * that no set knows are taken to have a value. */
 unsigned flags_first_argument(const struct flag_set *sets, unsigned set_count, struct strings args);
 /* The older syntax of Go's own package `flag`: "-name" and "--name" are the same, and the flags end
  * at the first other argument. Fails: ERR_SYNTAX, *ret_why in that package's words. */
-MUST err flags_parse_go(struct flag_set *set, struct strings args, struct arena *arena,
-                        struct strings *ret_rest, bool *ret_help, const char **ret_why);
+err flags_parse_go(struct flag_set *set, struct strings args, struct arena *arena,
+                   struct strings *ret_rest, bool *ret_help, const char **ret_why);
 /* For flags_parse_go: moves the flags before "--" to the front, each with the argument after it. */
 struct strings flags_move_first(const struct flag_set *set, struct strings args,
                                 struct arena *arena);
@@ -100,10 +98,10 @@ void flags_print(FILE *to, const struct flag_set *sets, unsigned set_count, cons
 
 /* Go's strconv.ParseInt, base 0 takes its prefixes 0x, 0o, 0b, 0 and underscores.
  * Fails: ERR_SYNTAX, *ret_why says: strconv.ParseInt: parsing "x": invalid syntax */
-MUST err number_parse(const char *text, int base, struct arena *arena, int64_t *ret_number,
-                      const char **ret_why);
+err number_parse(const char *text, int base, struct arena *arena, int64_t *ret_number,
+                 const char **ret_why);
 /* Go's strconv.ParseUint: no sign. Fails: as number_parse. */
-MUST err number_parse_unsigned(const char *text, int base, struct arena *arena,
-                               uint64_t *ret_number, const char **ret_why);
+err number_parse_unsigned(const char *text, int base, struct arena *arena, uint64_t *ret_number,
+                          const char **ret_why);
 /* A comma list; "" is empty. */
 struct strings strings_split(const char *text, struct arena *arena);

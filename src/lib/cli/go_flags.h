@@ -28,7 +28,7 @@ struct go_flags {
 };
 
 /* Fails: ERR_SYNTAX, *ret_why in that package's words. */
-MUST err go_flags_parse(struct go_flags *self, const char **ret_why);
+err go_flags_parse(struct go_flags *self, const char **ret_why);
 /* The name in "-name" or "--name=value". */
 struct bytes go_flag_name(const char *arg);
 bool go_flag_is_help(struct bytes name);

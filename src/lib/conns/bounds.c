@@ -214,7 +214,7 @@ static const struct share {
      half_of, SHARE_OWN, 1},
     {"sorted ranges", NULL, NOWHERE, SORT_BYTES_FULL, sorts_in, SHARE_OWN, 1},
     {"unsorted ranges", NULL, NOWHERE, REMEMBERING_BYTES_FULL, bounds_fit, SHARE_OWN, 1},
-    {"caches of the client threads", NULL, NOWHERE, FRONTS_FEW *CACHES_BYTES_FULL, bounds_fit,
+    {"caches of the client threads", NULL, NOWHERE, FRONTS_FEW * CACHES_BYTES_FULL, bounds_fit,
      SHARE_OWN, 1},
     {"requests in progress", "requests", AT(requests), REQUEST_BYTES_FULL, bounds_fit, SHARE_WORK,
      1},

@@ -64,8 +64,8 @@ void client_conns_done(struct client_conns *self);
 
 /* Serves fd as conn. Takes descriptor and session (NULL: a plain connection) in every case.
  * Fails: ERR_IO; `closed` is not called then. */
-MUST err client_conns_adopt(struct client_conns *self, struct client_conn *conn, int fd,
-                            struct tls_session *session);
+err client_conns_adopt(struct client_conns *self, struct client_conn *conn, int fd,
+                       struct tls_session *session);
 /* Reads ready sockets until FRONT_SLICE_NS after begin_ns. Returns true if some are left. */
 bool client_conns_read(struct client_conns *self, uint64_t begin_ns);
 /* Writes a slice to each connection that has output, and closes those that are finished.

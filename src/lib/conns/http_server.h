@@ -20,7 +20,7 @@ struct http_server_config {
 };
 
 /* Fails: as io_listener_new. */
-MUST err http_server_new(const struct http_server_config *config, struct http_server **ret_server);
+err http_server_new(const struct http_server_config *config, struct http_server **ret_server);
 /* NULL is legal. */
 void http_server_free(struct http_server *self);
 uint16_t http_server_port(const struct http_server *self);

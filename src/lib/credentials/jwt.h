@@ -19,7 +19,7 @@ struct jwt_claims {
 };
 
 /* Reads the key files. Fails: ERR_SYNTAX, with a message for the operator appended to `why`. */
-MUST err jwt_new(const struct token_options *options, struct buf *why, struct jwt **ret_jwt);
+err jwt_new(const struct token_options *options, struct buf *why, struct jwt **ret_jwt);
 /* NULL is fine. */
 void jwt_free(struct jwt *self);
 
@@ -33,8 +33,8 @@ bool jwt_can_sign(const struct jwt *self);
 /* Appends a token, followed by a NUL that is not counted. `now_s` is Unix time. A large RSA key
  * takes several milliseconds, so call this on a worker.
  * Fails: ERR_UNSUPPORTED if there is only a public key; ERR_LIMIT. */
-MUST err jwt_sign(const struct jwt *self, const struct jwt_claims *claims, int64_t now_s,
-                  struct buf *out);
+err jwt_sign(const struct jwt *self, const struct jwt_claims *claims, int64_t now_s,
+             struct buf *out);
 
 /* A verifier remembers up to cache_bytes of the tokens that it found valid, so that only a token's
  * first use pays for the signature. `jwt` must outlive the verifier. */
@@ -45,5 +45,5 @@ void jwt_verifier_free(struct jwt_verifier *self);
 bool jwt_is_known(const struct jwt_verifier *self, struct bytes token);
 /* The user name is followed by a NUL and stays valid until the next call. The claims `exp` and
  * `nbf` are compared with `now_s` at each call. Fails: ERR_INVALID_AUTH_TOKEN. */
-MUST err jwt_verify(struct jwt_verifier *self, struct bytes token, int64_t now_s,
-                    struct jwt_claims *ret_claims);
+err jwt_verify(struct jwt_verifier *self, struct bytes token, int64_t now_s,
+               struct jwt_claims *ret_claims);

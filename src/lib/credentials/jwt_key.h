@@ -20,7 +20,7 @@ struct jwt_signature {
 };
 
 /* Fails: ERR_SYNTAX, with a message appended to `why`. */
-MUST err jwt_key_init(struct jwt_key *self, const struct token_options *options, struct buf *why);
+err jwt_key_init(struct jwt_key *self, const struct token_options *options, struct buf *why);
 void jwt_key_done(struct jwt_key *self);
 /* As a token's header names it: "RS256". */
 const char *jwt_key_method(const struct jwt_key *self);

@@ -21,7 +21,7 @@ struct password_hash {
 /* `salt` holds PASSWORD_SALT_BYTES, or is NULL for a random salt.
  * Fails: ERR_LIMIT if the password is longer than PASSWORD_BYTES_MAX; ERR_SYNTAX if it holds a
  * zero byte; ERR_UNSUPPORTED if the cost is out of range or the system's libcrypt lacks bcrypt. */
-MUST err password_hash(struct bytes password, unsigned cost, const uint8_t *salt,
-                       struct password_hash *ret_hash);
+err password_hash(struct bytes password, unsigned cost, const uint8_t *salt,
+                  struct password_hash *ret_hash);
 /* Bytes after the 72nd are ignored, as in etcd. A hash that is not bcrypt's matches no password. */
 bool password_matches(struct bytes password, struct bytes hash);

@@ -22,4 +22,4 @@ struct token_options {
 };
 
 /* Fails: ERR_SYNTAX, with a message for the operator appended to `why`. */
-MUST err token_options_parse(const char *text, struct buf *why, struct token_options *ret_options);
+err token_options_parse(const char *text, struct buf *why, struct token_options *ret_options);

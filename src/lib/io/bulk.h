@@ -40,8 +40,7 @@ static inline uint64_t io_bulk_piece_bytes(const struct io_fs *fs)
 /* Writes `what` at offset. Write-back of a piece starts once it is full and the previous piece has
  * reached the disk. This makes nothing durable.
  * Fails: as io_write; ERR_IO also where a piece that was written before is lost. */
-MUST err io_bulk_write(const struct io_fs *fs, struct io_bulk *self, struct bytes what,
-                       uint64_t offset);
+err io_bulk_write(const struct io_fs *fs, struct io_bulk *self, struct bytes what, uint64_t offset);
 
 /* What the freeing of files has learned about a disk. It begins as zeros. */
 struct io_bulk_freeing {
@@ -59,4 +58,4 @@ void io_bulk_give_back(const struct io_fs *fs, int file);
 /* Has the filesystem mark a file's first bytes as zeros, durably. It may free or discard their
  * blocks for that, so this goes in the same pieces.
  * Fails: as io_sync; ERR_UNSUPPORTED: the caller must write the zeros. */
-MUST err io_bulk_mark_zeros(const struct io_fs *fs, int file, uint64_t bytes);
+err io_bulk_mark_zeros(const struct io_fs *fs, int file, uint64_t bytes);

@@ -61,7 +61,7 @@ static err move_entries(const struct io_fs *fs, int source, int to_dir, const ch
         e = io_sync_dir(fs, target);
     io_close(fs, target);
     if (e.code) /* only if it is empty, as on another file system */
-        (void)io_rmdir(fs, to_dir, to).code;
+        (void)io_rmdir(fs, to_dir, to);
     return e;
 }
 

@@ -4,14 +4,13 @@
 #include "io/file.h"
 
 /* Succeeds if the directory can be opened. */
-MUST err io_dir_find(const struct io_fs *fs, const char *path);
+err io_dir_find(const struct io_fs *fs, const char *path);
 /* Creates the directory and its missing parents, for the owner only. Its name is durable on return,
  * also if it existed: an earlier process may have died between mkdir and the sync. */
-MUST err io_dir_make(const struct io_fs *fs, const char *path);
+err io_dir_make(const struct io_fs *fs, const char *path);
 /* As io_rename, for a name that may be a directory in a container image. overlayfs cannot rename
  * those, so their entries are moved one by one. If that is interrupted, each file has one of the
  * two paths, and another call moves the rest. */
-MUST err io_dir_move(const struct io_fs *fs, int from_dir, const char *from, int to_dir,
-                     const char *to);
+err io_dir_move(const struct io_fs *fs, int from_dir, const char *from, int to_dir, const char *to);
 /* The free space on the directory's disk. */
-MUST err io_dir_free_room(const struct io_fs *fs, const char *path, uint64_t *ret_bytes);
+err io_dir_free_room(const struct io_fs *fs, const char *path, uint64_t *ret_bytes);

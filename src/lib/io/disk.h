@@ -13,8 +13,8 @@ struct io_disk {
     uint64_t free_inodes; /* UINT64_MAX if there is no limit */
 };
 
-MUST err io_disk_of_file(int file, struct io_disk *ret_disk);
+err io_disk_of_file(int file, struct io_disk *ret_disk);
 /* A path that does not exist yet counts as its nearest parent. */
-MUST err io_disk_of_path(const char *path, struct io_disk *ret_disk);
+err io_disk_of_path(const char *path, struct io_disk *ret_disk);
 /* The path itself, or its nearest parent that exists. */
 const char *io_disk_existing_path(const char *path, struct arena *arena);

@@ -84,45 +84,42 @@ struct io_fs {
     void *ctx;
     /* Bulk writing (io/bulk.h) gives the disk so many bytes at a time; 0: IO_BULK_PIECE_BYTES. */
     uint64_t piece_bytes;
-    MUST err (*open)(void *ctx, int dir, const char *name, unsigned flags, unsigned mode,
-                     int *ret_file);
+    err (*open)(void *ctx, int dir, const char *name, unsigned flags, unsigned mode, int *ret_file);
     void (*close)(void *ctx, int file);
     /* Reads until len or the end of the file; *ret_len says how much. */
-    MUST err (*read)(void *ctx, int file, void *to, size_t len, uint64_t offset, size_t *ret_len);
-    MUST err (*read_device)(void *ctx, int file, void *to, size_t len, uint64_t offset,
-                            size_t *ret_len);
+    err (*read)(void *ctx, int file, void *to, size_t len, uint64_t offset, size_t *ret_len);
+    err (*read_device)(void *ctx, int file, void *to, size_t len, uint64_t offset, size_t *ret_len);
     /* A table without it has NULL here: see io_peek_device. */
-    MUST err (*peek_device)(void *ctx, int file, void *to, size_t len, uint64_t offset,
-                            size_t *ret_len);
+    err (*peek_device)(void *ctx, int file, void *to, size_t len, uint64_t offset, size_t *ret_len);
     /* Writes all of iov[0..count), any count, in order. The array is used as scratch. */
-    MUST err (*write)(void *ctx, int file, struct iovec *iov, size_t count, uint64_t offset);
-    MUST err (*sync_data)(void *ctx, int file); /* fdatasync */
-    MUST err (*sync)(void *ctx, int file);      /* fsync */
-    MUST err (*sync_dir)(void *ctx, int dir);
+    err (*write)(void *ctx, int file, struct iovec *iov, size_t count, uint64_t offset);
+    err (*sync_data)(void *ctx, int file); /* fdatasync */
+    err (*sync)(void *ctx, int file);      /* fsync */
+    err (*sync_dir)(void *ctx, int dir);
     /* Replaces `to` in one step. */
-    MUST err (*rename)(void *ctx, int from_dir, const char *from, int to_dir, const char *to);
-    MUST err (*unlink)(void *ctx, int dir, const char *name);
-    MUST err (*rmdir)(void *ctx, int dir, const char *name);
-    MUST err (*mkdir)(void *ctx, int dir, const char *name, unsigned mode);
-    MUST err (*list)(void *ctx, int dir, struct io_names *ret_names);
-    MUST err (*allocate)(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len);
-    MUST err (*truncate)(void *ctx, int file, uint64_t size_bytes);
-    MUST err (*stat)(void *ctx, int file, struct io_stat *ret_stat);
+    err (*rename)(void *ctx, int from_dir, const char *from, int to_dir, const char *to);
+    err (*unlink)(void *ctx, int dir, const char *name);
+    err (*rmdir)(void *ctx, int dir, const char *name);
+    err (*mkdir)(void *ctx, int dir, const char *name, unsigned mode);
+    err (*list)(void *ctx, int dir, struct io_names *ret_names);
+    err (*allocate)(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len);
+    err (*truncate)(void *ctx, int file, uint64_t size_bytes);
+    err (*stat)(void *ctx, int file, struct io_stat *ret_stat);
     /* offset is a multiple of the page size. A page that lies behind the file's end, or that the
      * disk cannot read, reads as zeros, so whoever reads verifies (base/map_guard.h); in a mapping
      * for writing it raises SIGBUS. */
-    MUST err (*map)(void *ctx, int file, unsigned flags, uint64_t offset, size_t len,
-                    void **ret_address);
+    err (*map)(void *ctx, int file, unsigned flags, uint64_t offset, size_t len,
+               void **ret_address);
     void (*unmap)(void *ctx, void *address, size_t len);
     /* Excludes other processes from this file while it stays open here (OFD lock, where the
      * filesystem has none flock: the same order as etcd's). Fails: ERR_LOCKED, never waits. */
-    MUST err (*lock)(void *ctx, int file);
+    err (*lock)(void *ctx, int file);
     /* Paces bulk writing (sync_file_range, posix_fadvise); it gives no durability. Treat an error
      * as a failed sync: earlier bytes are lost, and the kernel reports each failed write to a
      * descriptor only once. */
-    MUST err (*range)(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len);
+    err (*range)(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len);
     /* Room that a process without privileges can still fill on this file's filesystem. */
-    MUST err (*free_room)(void *ctx, int file, uint64_t *ret_bytes);
+    err (*free_room)(void *ctx, int file, uint64_t *ret_bytes);
     /* The clock by which bulk work adapts to the disk. NULL: its pieces keep their size. */
     uint64_t (*clock_ns)(void);
 };
@@ -133,11 +130,11 @@ extern const struct io_fs io_fs_real;
 void io_names_done(struct io_names *self);
 /* Maps a whole file for reading; io_unmap ends that.
  * Fails: ERR_CORRUPT if it is empty; as io_open. */
-MUST err io_map_path(const struct io_fs *fs, int dir, const char *path, struct bytes *ret_bytes);
+err io_map_path(const struct io_fs *fs, int dir, const char *path, struct bytes *ret_bytes);
 
 /* The calls by name, for readable callers. */
-static inline MUST err io_open(const struct io_fs *fs, int dir, const char *name, unsigned flags,
-                               unsigned mode, int *ret_file)
+static inline err io_open(const struct io_fs *fs, int dir, const char *name, unsigned flags,
+                          unsigned mode, int *ret_file)
 {
     return fs->open(fs->ctx, dir, name, flags, mode, ret_file);
 }
@@ -147,97 +144,97 @@ static inline void io_close(const struct io_fs *fs, int file)
     fs->close(fs->ctx, file);
 }
 
-static inline MUST err io_read(const struct io_fs *fs, int file, void *to, size_t len,
-                               uint64_t offset, size_t *ret_len)
+static inline err io_read(const struct io_fs *fs, int file, void *to, size_t len, uint64_t offset,
+                          size_t *ret_len)
 {
     return fs->read(fs->ctx, file, to, len, offset, ret_len);
 }
 
-static inline MUST err io_read_device(const struct io_fs *fs, int file, void *to, size_t len,
-                                      uint64_t offset, size_t *ret_len)
+static inline err io_read_device(const struct io_fs *fs, int file, void *to, size_t len,
+                                 uint64_t offset, size_t *ret_len)
 {
     return fs->read_device(fs->ctx, file, to, len, offset, ret_len);
 }
 
-static inline MUST err io_peek_device(const struct io_fs *fs, int file, void *to, size_t len,
-                                      uint64_t offset, size_t *ret_len)
+static inline err io_peek_device(const struct io_fs *fs, int file, void *to, size_t len,
+                                 uint64_t offset, size_t *ret_len)
 {
     return (fs->peek_device ? fs->peek_device : fs->read_device)(fs->ctx, file, to, len, offset,
                                                                  ret_len);
 }
 
-static inline MUST err io_write(const struct io_fs *fs, int file, struct iovec *iov, size_t count,
-                                uint64_t offset)
+static inline err io_write(const struct io_fs *fs, int file, struct iovec *iov, size_t count,
+                           uint64_t offset)
 {
     return fs->write(fs->ctx, file, iov, count, offset);
 }
 
-static inline MUST err io_write_bytes(const struct io_fs *fs, int file, struct bytes what,
-                                      uint64_t offset)
+static inline err io_write_bytes(const struct io_fs *fs, int file, struct bytes what,
+                                 uint64_t offset)
 {
     struct iovec iov = {(void *)(uintptr_t)what.data, what.len};
     return fs->write(fs->ctx, file, &iov, 1, offset);
 }
 
-static inline MUST err io_sync_data(const struct io_fs *fs, int file)
+static inline err io_sync_data(const struct io_fs *fs, int file)
 {
     return fs->sync_data(fs->ctx, file);
 }
 
-static inline MUST err io_sync(const struct io_fs *fs, int file)
+static inline err io_sync(const struct io_fs *fs, int file)
 {
     return fs->sync(fs->ctx, file);
 }
 
-static inline MUST err io_sync_dir(const struct io_fs *fs, int dir)
+static inline err io_sync_dir(const struct io_fs *fs, int dir)
 {
     return fs->sync_dir(fs->ctx, dir);
 }
 
-static inline MUST err io_rename(const struct io_fs *fs, int from_dir, const char *from, int to_dir,
-                                 const char *to)
+static inline err io_rename(const struct io_fs *fs, int from_dir, const char *from, int to_dir,
+                            const char *to)
 {
     return fs->rename(fs->ctx, from_dir, from, to_dir, to);
 }
 
-static inline MUST err io_unlink(const struct io_fs *fs, int dir, const char *name)
+static inline err io_unlink(const struct io_fs *fs, int dir, const char *name)
 {
     return fs->unlink(fs->ctx, dir, name);
 }
 
-static inline MUST err io_rmdir(const struct io_fs *fs, int dir, const char *name)
+static inline err io_rmdir(const struct io_fs *fs, int dir, const char *name)
 {
     return fs->rmdir(fs->ctx, dir, name);
 }
 
-static inline MUST err io_mkdir(const struct io_fs *fs, int dir, const char *name, unsigned mode)
+static inline err io_mkdir(const struct io_fs *fs, int dir, const char *name, unsigned mode)
 {
     return fs->mkdir(fs->ctx, dir, name, mode);
 }
 
-static inline MUST err io_list(const struct io_fs *fs, int dir, struct io_names *ret_names)
+static inline err io_list(const struct io_fs *fs, int dir, struct io_names *ret_names)
 {
     return fs->list(fs->ctx, dir, ret_names);
 }
 
-static inline MUST err io_allocate(const struct io_fs *fs, int file, unsigned flags,
-                                   uint64_t offset, uint64_t len)
+static inline err io_allocate(const struct io_fs *fs, int file, unsigned flags, uint64_t offset,
+                              uint64_t len)
 {
     return fs->allocate(fs->ctx, file, flags, offset, len);
 }
 
-static inline MUST err io_truncate(const struct io_fs *fs, int file, uint64_t size_bytes)
+static inline err io_truncate(const struct io_fs *fs, int file, uint64_t size_bytes)
 {
     return fs->truncate(fs->ctx, file, size_bytes);
 }
 
-static inline MUST err io_stat(const struct io_fs *fs, int file, struct io_stat *ret_stat)
+static inline err io_stat(const struct io_fs *fs, int file, struct io_stat *ret_stat)
 {
     return fs->stat(fs->ctx, file, ret_stat);
 }
 
-static inline MUST err io_map(const struct io_fs *fs, int file, unsigned flags, uint64_t offset,
-                              size_t len, void **ret_address)
+static inline err io_map(const struct io_fs *fs, int file, unsigned flags, uint64_t offset,
+                         size_t len, void **ret_address)
 {
     return fs->map(fs->ctx, file, flags, offset, len, ret_address);
 }
@@ -247,18 +244,18 @@ static inline void io_unmap(const struct io_fs *fs, void *address, size_t len)
     fs->unmap(fs->ctx, address, len);
 }
 
-static inline MUST err io_lock(const struct io_fs *fs, int file)
+static inline err io_lock(const struct io_fs *fs, int file)
 {
     return fs->lock(fs->ctx, file);
 }
 
-static inline MUST err io_range(const struct io_fs *fs, int file, unsigned flags, uint64_t offset,
-                                uint64_t len)
+static inline err io_range(const struct io_fs *fs, int file, unsigned flags, uint64_t offset,
+                           uint64_t len)
 {
     return fs->range(fs->ctx, file, flags, offset, len);
 }
 
-static inline MUST err io_free_room(const struct io_fs *fs, int file, uint64_t *ret_bytes)
+static inline err io_free_room(const struct io_fs *fs, int file, uint64_t *ret_bytes)
 {
     return fs->free_room(fs->ctx, file, ret_bytes);
 }

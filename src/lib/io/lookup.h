@@ -26,13 +26,13 @@ void io_lookup_prepare(void);
 
 /* Any thread's, which may wait for a name server: getaddrinfo of stream addresses, freeaddrinfo
  * takes them. port: NULL, or a number. Fails: ERR_NOT_FOUND, ERR_AGAIN. */
-MUST err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_found);
+err io_lookup_now(const char *host, const char *port, struct addrinfo **ret_found);
 /* Likewise, the first name of an IP address; io/reverse.h has all. Fails: ERR_NOT_FOUND. */
-MUST err io_lookup_name_now(const struct io_address *address, char ret_host[256]);
+err io_lookup_name_now(const struct io_address *address, char ret_host[256]);
 /* io_lookup_now for the host's first address alone. */
-MUST err io_lookup_first(const char *host, uint16_t port, struct io_address *ret_address);
+err io_lookup_first(const char *host, uint16_t port, struct io_address *ret_address);
 
 /* `done` is always called later, never from here. Fails: ERR_LIMIT, the host is too long. */
-MUST err io_lookup_start(struct io_lookup *self, struct io_workers *workers, struct io_loop *loop,
-                         const char *host, uint16_t port, void (*done)(struct io_lookup *self),
-                         void *ctx);
+err io_lookup_start(struct io_lookup *self, struct io_workers *workers, struct io_loop *loop,
+                    const char *host, uint16_t port, void (*done)(struct io_lookup *self),
+                    void *ctx);

@@ -29,7 +29,7 @@
 struct io_loop;
 
 /* Fails: ERR_IO, ERR_LIMIT (no descriptors left). */
-MUST err io_loop_new(struct io_loop **ret_loop);
+err io_loop_new(struct io_loop **ret_loop);
 /* What was added must have been removed. NULL is fine. */
 void io_loop_free(struct io_loop *self);
 /* Runs passes until io_loop_stop; the pass in which it is seen is finished. Every task that was
@@ -96,8 +96,8 @@ void io_loop_run_tasks(struct io_loop *self);
 
 /* Calls fn in a pass after each signal (several of one number may come as one).
  * Fails: ERR_IO. */
-MUST err io_loop_signal_add(struct io_loop *self, int number, void (*fn)(void *ctx, int number),
-                            void *ctx);
+err io_loop_signal_add(struct io_loop *self, int number, void (*fn)(void *ctx, int number),
+                       void *ctx);
 
 struct uv_loop_s;
 /* Sockets that only wait for their peer's end. They have no owner but the loop. */

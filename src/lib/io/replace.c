@@ -44,6 +44,6 @@ err io_replace(struct io_replacement *self)
     if (self->is_draft_kept)
         return e;
     io_close(self->fs, old);
-    (void)io_unlink(self->fs, self->dir, self->draft).code;
+    (void)io_unlink(self->fs, self->dir, self->draft);
     return e;
 }

@@ -22,4 +22,4 @@ struct io_replacement {
 };
 
 /* The directory is not synced. */
-MUST err io_replace(struct io_replacement *self);
+err io_replace(struct io_replacement *self);

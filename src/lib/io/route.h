@@ -7,4 +7,4 @@
 
 /* The first IPv4 address of the interface that the default route leaves by, as text.
  * Fails: ERR_NOT_FOUND. */
-MUST err io_route_default_host(char ret_host[INET_ADDRSTRLEN]);
+err io_route_default_host(char ret_host[INET_ADDRSTRLEN]);

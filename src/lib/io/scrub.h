@@ -31,7 +31,7 @@ struct io_scrub_file {
  * *offset behind the good items. Bad bytes are read twice before they count.
  * Fails: ERR_CORRUPT if the file is missing, is bad or cut off at *offset, or was unreadable there
  * IO_SCRUB_READ_TRIES times; ERR_AGAIN after any other error of the system. */
-MUST err io_scrub_slice(const struct io_scrub_file *file, uint64_t *offset, bool *ret_done);
+err io_scrub_slice(const struct io_scrub_file *file, uint64_t *offset, bool *ret_done);
 
 /* The slices that so many bytes of one file take, at least 1. */
 uint64_t io_scrub_slices(const struct io_fs *fs, uint64_t bytes);

@@ -75,17 +75,17 @@ void io_socket_limit_unsent(struct io_socket *self, size_t bytes);
 /* Takes the descriptor, which becomes nonblocking. A peer that is gone is noticed 20 s after it was
  * sent something; a peer that lives and does not read is left alone. Wants IO_READY_READ.
  * Fails: ERR_IO, the descriptor is closed then. */
-MUST err io_socket_adopt(struct io_socket *self, struct io_loop *loop, int fd, struct list *ready);
+err io_socket_adopt(struct io_socket *self, struct io_loop *loop, int fd, struct list *ready);
 /* Begins to connect; IO_READY_CONNECTED or IO_READY_FAILED follows. deadline_ms 0: none.
  * Errors in `error`: ERR_REFUSED, ERR_UNREACHABLE, ERR_TIMED_OUT, ERR_IO.
  * Fails: ERR_IO, ERR_LIMIT (no descriptor left). */
-MUST err io_socket_connect(struct io_socket *self, struct io_loop *loop,
-                           const struct io_address *to, uint64_t deadline_ms, struct list *ready);
+err io_socket_connect(struct io_socket *self, struct io_loop *loop, const struct io_address *to,
+                      uint64_t deadline_ms, struct list *ready);
 /* The same from a local address of the same family, with port 0; NULL: the system chooses.
  * Also fails as bind(2) does. */
-MUST err io_socket_connect_from(struct io_socket *self, struct io_loop *loop,
-                                const struct io_address *from, const struct io_address *to,
-                                uint64_t deadline_ms, struct list *ready);
+err io_socket_connect_from(struct io_socket *self, struct io_loop *loop,
+                           const struct io_address *from, const struct io_address *to,
+                           uint64_t deadline_ms, struct list *ready);
 /* Closes the object, and returns its descriptor open. transport_state is the caller's, too. */
 int io_socket_release(struct io_socket *self);
 /* Closes; harmless on a closed one. */
@@ -101,21 +101,20 @@ struct io_socket *io_socket_take_ready(struct list *ready);
 /* Puts it back on its list, for the next slice. */
 void io_socket_requeue(struct io_socket *self);
 
-static inline MUST err io_socket_read(struct io_socket *self, void *to, size_t cap, size_t *ret_len)
+static inline err io_socket_read(struct io_socket *self, void *to, size_t cap, size_t *ret_len)
 {
     return self->transport->read(self, to, cap, ret_len);
 }
 
 /* Asks for IO_READY_WRITE by itself where less went than was given, and no longer where all did.
  * The next write must begin with the bytes that did not go. */
-MUST err io_socket_write(struct io_socket *self, const struct iovec *iov, size_t count,
-                         size_t *ret_len);
+err io_socket_write(struct io_socket *self, const struct iovec *iov, size_t count, size_t *ret_len);
 /* Since the kernel last received bytes, however late they were read. 0 if it is not TCP. */
 uint64_t io_socket_quiet_ms(const struct io_socket *self);
 /* No more bytes from us; the peer's still come. */
 void io_socket_shutdown(struct io_socket *self);
-MUST err io_socket_peer(const struct io_socket *self, struct io_address *ret_address);
-MUST err io_socket_local(const struct io_socket *self, struct io_address *ret_address);
+err io_socket_peer(const struct io_socket *self, struct io_address *ret_address);
+err io_socket_local(const struct io_socket *self, struct io_address *ret_address);
 
 /* For transports. From now on, or once the socket is connected, readiness calls the transport's
  * `handshake` and does not mark the socket. deadline_ms 0: none. */
@@ -152,11 +151,11 @@ struct io_listener_config {
 
 /* Fails: ERR_EXISTS the address is in use; ERR_ACCESS; ERR_NOT_FOUND no such local address;
  * ERR_LIMIT no descriptor left; ERR_IO. */
-MUST err io_listener_new(struct io_loop *loop, const struct io_listener_config *config,
-                         struct io_listener **ret_listener);
+err io_listener_new(struct io_loop *loop, const struct io_listener_config *config,
+                    struct io_listener **ret_listener);
 /* Begins to listen, where it was made with IO_LISTEN_LATER. Fails: ERR_EXISTS another process has
  * begun to listen there meanwhile; ERR_IO. */
-MUST err io_listener_start(struct io_listener *self);
+err io_listener_start(struct io_listener *self);
 /* The socket is closed at once, a unix path removed. NULL is fine. */
 void io_listener_free(struct io_listener *self);
 const struct io_address *io_listener_address(const struct io_listener *self);

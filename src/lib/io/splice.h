@@ -13,7 +13,7 @@ struct io_splicer {
 };
 
 /* Fails: the system's errors. */
-MUST err io_splicer_init(struct io_splicer *self);
+err io_splicer_init(struct io_splicer *self);
 void io_splicer_done(struct io_splicer *self);
 /* Moves up to IO_SPLICE_BYTES that `from` has now, and appends to `rest` what `to` does not take.
  * Both are plain and do not block. Returns how many came; if none, the next read or write then

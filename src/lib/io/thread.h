@@ -2,7 +2,6 @@
 #pragma once
 
 #include <pthread.h>
-#include <stdbool.h>
 
 /* Starts a thread that blocks all signals, so that the program's handlers run on the program's
  * threads. False: no thread could be started. */

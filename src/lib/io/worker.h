@@ -19,12 +19,12 @@ struct io_job {
 };
 
 /* Fails: ERR_LIMIT if the system gives no thread. */
-MUST err io_workers_new(unsigned threads, struct io_workers **ret_workers);
+err io_workers_new(unsigned threads, struct io_workers **ret_workers);
 /* The same with threads that let others go first (background.h). */
-MUST err io_workers_new_background(unsigned threads, struct io_workers **ret_workers);
+err io_workers_new_background(unsigned threads, struct io_workers **ret_workers);
 /* For jobs that only wait, such as lookups: a job that finds no idle thread gets a new one, up to
  * 64. Only their owner's thread may post. */
-MUST err io_workers_new_growing(struct io_workers **ret_workers);
+err io_workers_new_growing(struct io_workers **ret_workers);
 /* Finishes what was posted, then joins. The loops of its jobs must still exist. NULL is fine. */
 void io_workers_free(struct io_workers *self);
 /* Frees them without waiting, for jobs that touch nothing but themselves. A job that is not yet

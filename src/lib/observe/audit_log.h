@@ -16,7 +16,7 @@
 
 /* `target` is a path or AUDIT_LOG_TO_LOG, and is borrowed until the stop; "" leaves the audit log
  * off. Fails: as err_from_errno, if the file cannot be opened; ERR_LIMIT. */
-MUST err audit_log_start(const char *target);
+err audit_log_start(const char *target);
 /* Writes the records that wait. */
 void audit_log_stop(void);
 

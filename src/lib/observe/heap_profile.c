@@ -26,7 +26,7 @@ static struct map in_use; /* struct sampled, by address */
 /* How many addresses of in_use have each hash. Nearly every free finds 0 and takes no lock. */
 static atomic_uint filter[1 << FILTER_BITS];
 
-static _Thread_local struct {
+static thread_local struct {
     bool is_seeded;
     bool is_inside; /* the profile's own allocations are not sampled */
     int64_t countdown;

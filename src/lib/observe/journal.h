@@ -10,8 +10,8 @@ struct journal {
 };
 
 /* Fails: ERR_NOT_FOUND if the host runs no journal; ERR_ACCESS, ERR_IO. */
-MUST err journal_open(struct journal *self);
+err journal_open(struct journal *self);
 void journal_close(struct journal *self);
 /* line: as base/log.h makes it, in either format. Waits for 100 ms at most.
  * Fails: ERR_IO if the journal does not take the line. */
-MUST err journal_send(struct journal *self, struct bytes line);
+err journal_send(struct journal *self, struct bytes line);

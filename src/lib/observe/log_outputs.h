@@ -19,6 +19,6 @@ bool log_output_is_file(const char *name);
 /* Whether log_outputs_start fails unless it can append to a file of this name. */
 bool log_outputs_need_file(const struct log_outputs_config *config, const char *name);
 /* Fails: ERR_IO, ERR_LIMIT, with *ret_reason in the arena. */
-MUST err log_outputs_start(const struct log_outputs_config *config, struct arena *arena,
-                           const char **ret_reason);
+err log_outputs_start(const struct log_outputs_config *config, struct arena *arena,
+                      const char **ret_reason);
 void log_outputs_stop(void);

@@ -21,15 +21,15 @@ struct log_rotation_policy {
 
 /* Reads --log-rotation-config-json: maxsize (MiB; 0 is 100), maxage, maxbackups, localtime and
  * compress, in any case. Other keys are ignored. Fails: ERR_SYNTAX, *ret_reason in the arena. */
-MUST err log_rotation_policy_parse(const char *json, struct arena *arena,
-                                   struct log_rotation_policy *ret_policy, const char **ret_reason);
+err log_rotation_policy_parse(const char *json, struct arena *arena,
+                              struct log_rotation_policy *ret_policy, const char **ret_reason);
 
 struct log_rotation;
 
 /* The file and its missing folders are made with the first line. Fails: ERR_LIMIT, no thread. */
-MUST err log_rotation_new(const char *path, const struct log_rotation_policy *policy,
-                          struct log_rotation **ret_rotation);
+err log_rotation_new(const char *path, const struct log_rotation_policy *policy,
+                     struct log_rotation **ret_rotation);
 /* Interrupts a compression; the next start repeats it. NULL is legal. */
 void log_rotation_free(struct log_rotation *self);
 /* Fails: ERR_DISK_FULL, ERR_ACCESS, ERR_IO; nothing of the line is in the file then. */
-MUST err log_rotation_write(struct log_rotation *self, struct bytes line);
+err log_rotation_write(struct log_rotation *self, struct bytes line);

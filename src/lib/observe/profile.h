@@ -44,7 +44,7 @@ void profile_done(struct profile *self);
 /* The sample of this stack, made with zeros if it is new. It lives as long as the profile. */
 struct profile_sample *profile_sample_of(struct profile *self, const struct profile_stack *stack);
 /* Both append. Fail: ERR_LIMIT of out. */
-MUST err profile_write_pprof(const struct profile *self, const struct profile_type *type,
-                             struct buf *out);
-MUST err profile_write_text(const struct profile *self, const struct profile_type *type,
-                            struct buf *out);
+err profile_write_pprof(const struct profile *self, const struct profile_type *type,
+                        struct buf *out);
+err profile_write_text(const struct profile *self, const struct profile_type *type,
+                       struct buf *out);

@@ -16,10 +16,10 @@ enum profile_kind {
 struct profile_job;
 
 /* duration_ms: for PROFILE_CPU. Fails: ERR_LIMIT if four jobs exist, or there is no thread. */
-MUST err profile_job_new(enum profile_kind kind, uint64_t duration_ms, bool as_text,
-                         struct profile_job **ret_job);
+err profile_job_new(enum profile_kind kind, uint64_t duration_ms, bool as_text,
+                    struct profile_job **ret_job);
 /* The bytes live as long as the job.
  * Fails: ERR_AGAIN while it runs; ERR_LOCKED if another job samples the same; ERR_LIMIT, ERR_IO. */
-MUST err profile_job_result(const struct profile_job *self, struct bytes *ret_profile);
+err profile_job_result(const struct profile_job *self, struct bytes *ret_profile);
 /* Cancels a job that still runs. */
 void profile_job_free(struct profile_job *self);

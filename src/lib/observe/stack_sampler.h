@@ -11,9 +11,8 @@
 
 /* One sample for each period of CPU time, for duration_ms or until *cancelled.
  * Values: samples, nanoseconds. */
-MUST err stack_sampler_cpu(uint64_t duration_ms, const atomic_bool *cancelled,
-                           struct profile *profile);
+err stack_sampler_cpu(uint64_t duration_ms, const atomic_bool *cancelled, struct profile *profile);
 /* One sample of each thread. A thread that does not answer within a second, for example because
  * it waits for a disk, is counted under the name "unresponsive". Value: threads.
  * Fails also: ERR_NOT_FOUND, ERR_LIMIT if /proc cannot be read. */
-MUST err stack_sampler_threads(struct profile *profile);
+err stack_sampler_threads(struct profile *profile);

@@ -85,9 +85,9 @@ struct rpc_client_start {
 };
 
 /* Fails: ERR_CLOSED if the connection is not usable. */
-MUST err rpc_client_call_start(struct rpc_client *client, const struct rpc_client_start *start,
-                               const struct rpc_client_call_handler *handler, void *ctx,
-                               struct rpc_client_call **ret_call);
+err rpc_client_call_start(struct rpc_client *client, const struct rpc_client_start *start,
+                          const struct rpc_client_call_handler *handler, void *ctx,
+                          struct rpc_client_call **ret_call);
 /* One message, copied. last: half-closes with it. */
 void rpc_client_call_send(struct rpc_client_call *self, const struct bytes *parts,
                           unsigned part_count, bool last);
@@ -135,9 +135,9 @@ struct http_fetch_start {
 };
 
 /* Fails: ERR_CLOSED if the connection is not usable. */
-MUST err http_fetch_start(struct rpc_client *client, const struct http_fetch_start *start,
-                          const struct http_fetch_handler *handler, void *ctx,
-                          struct http_fetch **ret_fetch);
+err http_fetch_start(struct rpc_client *client, const struct http_fetch_start *start,
+                     const struct http_fetch_handler *handler, void *ctx,
+                     struct http_fetch **ret_fetch);
 void http_fetch_send(struct http_fetch *self, struct bytes piece);
 /* The request's body is whole. */
 void http_fetch_send_end(struct http_fetch *self);

@@ -48,4 +48,4 @@ struct rpc_data_source {
 
 /* Takes the next len bytes out of a source, as a socket would. Not between produce and advance.
  * Fails: as produce; ERR_CORRUPT if the source ends early. */
-MUST err rpc_data_source_copy(const struct rpc_data_source *self, uint8_t *to, size_t len);
+err rpc_data_source_copy(const struct rpc_data_source *self, uint8_t *to, size_t len);

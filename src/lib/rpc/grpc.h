@@ -49,7 +49,7 @@ static inline uint32_t grpc_prefix_length(const uint8_t in[GRPC_PREFIX_BYTES])
 
 /* grpc-timeout: 1 to 8 digits and one of H M S m u n. Rounded up to milliseconds, so that only
  * a timeout of 0 gives 0.  Fails: ERR_SYNTAX. */
-MUST err grpc_timeout_parse(struct bytes text, uint64_t *ret_timeout_ms);
+err grpc_timeout_parse(struct bytes text, uint64_t *ret_timeout_ms);
 /* The finest unit whose number has at most 8 digits; writes a NUL too. */
 #define GRPC_TIMEOUT_TEXT_BYTES 12
 void grpc_timeout_format(uint64_t timeout_ms, char out[GRPC_TIMEOUT_TEXT_BYTES]);
@@ -62,7 +62,7 @@ void grpc_message_encode(struct bytes text, uint8_t *out);
 
 /* "/etcdserverpb.KV/Range" -> "etcdserverpb.KV", "Range"; both lie inside path.
  * Fails: ERR_SYNTAX if there is no leading or no second slash ("malformed method name"). */
-MUST err grpc_path_split(struct bytes path, struct bytes *ret_service, struct bytes *ret_method);
+err grpc_path_split(struct bytes path, struct bytes *ret_service, struct bytes *ret_method);
 
 /* Is it application/grpc, with a subtype (+proto) or parameters (;…) or without? */
 bool grpc_content_type_ok(struct bytes value);

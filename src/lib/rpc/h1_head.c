@@ -121,7 +121,7 @@ void h1_put_chunk_head(struct out *out, size_t len)
     *--at = '\n';
     *--at = '\r';
     do {
-        *--at = (uint8_t) "0123456789abcdef"[len & 15];
+        *--at = (uint8_t)"0123456789abcdef"[len & 15];
         len >>= 4;
     } while (len);
     out_put(out, bytes_of(at, (size_t)(end - at)));

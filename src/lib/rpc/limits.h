@@ -2,7 +2,6 @@
  * Fixed when a pool is made; all connections of the pool share them.  Thread: any, read only. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

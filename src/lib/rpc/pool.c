@@ -70,7 +70,7 @@ static inline void *block_take(struct rpc_pool *self, size_t n, size_t size, uns
     /* A block of a class is made whole; in sanitizer builds to the byte. */
     struct pool_head *head = rpc_malloc(sizeof(*head) + (POOL_KEEPS ? size : n));
     *head = (struct pool_head){
-        .size = size & BLOCK_BYTES_MAX, .class = (uint8_t) class, .magic = POOL_MAGIC};
+        .size = size & BLOCK_BYTES_MAX, .class = (uint8_t)class, .magic = POOL_MAGIC};
     return head + 1;
 }
 

@@ -44,8 +44,7 @@ struct tls_acceptor_config {
 struct tls_acceptor;
 
 /* Fails: ERR_LIMIT if the system gives no thread. */
-MUST err tls_acceptor_new(const struct tls_acceptor_config *config,
-                          struct tls_acceptor **ret_acceptor);
+err tls_acceptor_new(const struct tls_acceptor_config *config, struct tls_acceptor **ret_acceptor);
 /* Takes the descriptor. */
 void tls_acceptor_add(struct tls_acceptor *self, const struct tls_port *port, int fd,
                       const struct io_address *from);

@@ -51,4 +51,4 @@ bool tls_cert_has_ip(const X509 *cert, struct bytes ip);
 /* host is a name or an IP address. Only subject alternative names count, never the common name. */
 bool tls_cert_has_host(const X509 *cert, const char *host);
 /* Fails: ERR_USAGE if it has expired or is not valid yet. */
-MUST err tls_cert_check_dates(const X509 *cert, struct tls_reason *ret_reason);
+err tls_cert_check_dates(const X509 *cert, struct tls_reason *ret_reason);

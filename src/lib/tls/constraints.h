@@ -23,8 +23,7 @@ enum tls_constraints_kinds {
 
 enum tls_constraints_kinds tls_constraints_kinds(const X509 *cert);
 /* Whether the authority's constraints allow all names of `cert`. Fails: ERR_USAGE. */
-MUST err tls_constraints_check(const X509 *authority, const X509 *cert,
-                               struct tls_reason *ret_reason);
+err tls_constraints_check(const X509 *authority, const X509 *cert, struct tls_reason *ret_reason);
 
 /* Go's parser judges host and port as one domain: "a.b.:80" is valid, and "a.b." is not. */
 bool tls_uri_is_valid(struct bytes uri);

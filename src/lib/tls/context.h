@@ -47,8 +47,8 @@ struct tls_context;
 struct tls_late_list;
 
 /* Reads the files. Fails: ERR_USAGE, and fills *ret_refusal. */
-MUST err tls_context_new(const struct tls_settings *settings, struct tls_context **ret_context,
-                         struct tls_refusal *ret_refusal);
+err tls_context_new(const struct tls_settings *settings, struct tls_context **ret_context,
+                    struct tls_refusal *ret_refusal);
 /* Clears the keys from memory. All connections of the context must be closed. NULL is legal. */
 void tls_context_free(struct tls_context *self);
 

@@ -36,14 +36,14 @@ void tls_engine_done(struct tls_engine *self);
 /* Copies input for the next step of the handshake. Only after ERR_AGAIN, or before the first. */
 void tls_engine_feed(struct tls_engine *self, struct bytes input);
 /* Takes a millisecond, and may wait for the disk. Fails: ERR_AGAIN if it needs more input. */
-MUST err tls_engine_handshake(struct tls_engine *self);
+err tls_engine_handshake(struct tls_engine *self);
 
 /* Whether tls_engine_decrypt has something to tell without new input. */
 bool tls_engine_has_input(const struct tls_engine *self);
 /* Gives 1 to cap bytes. `input` must be empty if tls_engine_has_input; its rest is copied.
  * Fails: ERR_AGAIN if no record is whole; ERR_CLOSED after close_notify, which allows writing. */
-MUST err tls_engine_decrypt(struct tls_engine *self, struct bytes input, void *to, size_t cap,
-                            size_t *ret_len);
+err tls_engine_decrypt(struct tls_engine *self, struct bytes input, void *to, size_t cap,
+                       size_t *ret_len);
 
 /* A position in an array of iovecs. */
 struct tls_cursor {
@@ -52,6 +52,6 @@ struct tls_cursor {
 };
 
 /* Encrypts len bytes into as few records as possible, and moves the cursor behind them. */
-MUST err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t len);
+err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t len);
 /* Puts close_notify into the output, once, if the connection is sound. */
 void tls_engine_close_notify(struct tls_engine *self);

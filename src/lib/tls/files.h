@@ -16,7 +16,7 @@ struct tls_file {
 };
 
 /* A pipe is read to its end. Call tls_file_done whatever the result. */
-MUST err tls_file_read(struct tls_file *self, const char *path, struct tls_reason *ret_reason);
+err tls_file_read(struct tls_file *self, const char *path, struct tls_reason *ret_reason);
 /* Clears the bytes, which may be a key. */
 void tls_file_done(struct tls_file *self);
 
@@ -30,21 +30,21 @@ struct tls_contents {
 };
 
 /* At least one certificate. */
-MUST err tls_contents_parse_certs(struct tls_contents *self, const struct tls_file *file,
-                                  struct tls_reason *ret_reason);
+err tls_contents_parse_certs(struct tls_contents *self, const struct tls_file *file,
+                             struct tls_reason *ret_reason);
 /* The same for trusted certificates. As in etcd, the label of a block does not matter here. */
-MUST err tls_contents_parse_authorities(struct tls_contents *self, const struct tls_file *file,
-                                        struct tls_reason *ret_reason);
+err tls_contents_parse_authorities(struct tls_contents *self, const struct tls_file *file,
+                                   struct tls_reason *ret_reason);
 /* The private key of the first of the certificates, which were parsed before. The first block
  * whose label ends in PRIVATE KEY counts, whichever of PKCS #1, PKCS #8 and SEC 1 it holds. */
-MUST err tls_contents_parse_key(struct tls_contents *self, const struct tls_file *file,
-                                struct tls_reason *ret_reason);
-/* At least one revocation list; all in DER, or all in PEM. */
-MUST err tls_contents_parse_crls(struct tls_contents *self, const struct tls_file *file,
-                                 struct tls_reason *ret_reason);
-/* Reads and parses certificates, and their key unless key_path is NULL. */
-MUST err tls_contents_load(struct tls_contents *self, const char *cert_path, const char *key_path,
+err tls_contents_parse_key(struct tls_contents *self, const struct tls_file *file,
                            struct tls_reason *ret_reason);
+/* At least one revocation list; all in DER, or all in PEM. */
+err tls_contents_parse_crls(struct tls_contents *self, const struct tls_file *file,
+                            struct tls_reason *ret_reason);
+/* Reads and parses certificates, and their key unless key_path is NULL. */
+err tls_contents_load(struct tls_contents *self, const char *cert_path, const char *key_path,
+                      struct tls_reason *ret_reason);
 /* Whether a list holds the certificate's serial number. As in etcd, the issuer, signature and dates
  * of the list do not matter: the file is trusted like any other setting. Lists from the issuer
  * `except` are skipped; it may be NULL. */

@@ -38,6 +38,6 @@ void tls_name_checker_init(struct tls_name_checker *self, struct io_loop *loop);
 void tls_name_checker_done(struct tls_name_checker *self);
 
 /* `done` is called later, within the resolver's own timeouts. Fails: as io_workers_new. */
-MUST err tls_name_check_start(struct tls_name_check *self, struct tls_name_checker *checker);
+err tls_name_check_start(struct tls_name_check *self, struct tls_name_checker *checker);
 /* Legal for a check that does not run. */
 void tls_name_check_cancel(struct tls_name_check *self);

@@ -7,7 +7,7 @@
 #include "base/err.h"
 
 /* Fails: ERR_USAGE, with a static text. */
-MUST err tls_providers_check(const char **ret_reason);
+err tls_providers_check(const char **ret_reason);
 /* For a process that may exit while other threads use TLS: OpenSSL would free its state under
  * them. Has an effect only before the process first uses OpenSSL. */
 void tls_providers_keep_at_exit(void);

@@ -31,8 +31,8 @@ struct tls_dial {
 void tls_socket_dial(struct io_socket *socket, const struct tls_dial *dial);
 /* io_socket_adopt for a connection from an acceptor; session NULL: a plain connection.
  * Takes descriptor and session, even if it fails. Fails: ERR_IO. */
-MUST err tls_socket_adopt(struct io_socket *socket, struct io_loop *loop, int fd,
-                          struct tls_session *session, struct list *ready);
+err tls_socket_adopt(struct io_socket *socket, struct io_loop *loop, int fd,
+                     struct tls_session *session, struct list *ready);
 
 /* These accept plain sockets, too. What they return lives until the socket is closed. */
 

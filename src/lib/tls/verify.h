@@ -29,12 +29,12 @@ struct tls_rules {
 int tls_verify(const struct tls_rules *rules, STACK_OF(X509) * shown, STACK_OF(X509) * *ret_chain,
                struct tls_reason *ret_reason);
 /* Rule 5 alone. Fails: ERR_USAGE. */
-MUST err tls_verify_not_revoked(const struct tls_contents *revoked, const STACK_OF(X509) * chain,
-                                struct tls_reason *ret_reason);
+err tls_verify_not_revoked(const struct tls_contents *revoked, const STACK_OF(X509) * chain,
+                           struct tls_reason *ret_reason);
 
 /* Whether a client's certificate belongs to the address that the client comes from. It does if it
  * names no host at all, or the IP address. Otherwise its DNS names decide (tls/name_check.h).
  * Fails: ERR_USAGE with a reason; ERR_AGAIN with those names appended to dns_names, each with its
  * NUL, and the reason to give if none belongs to the address. */
-MUST err tls_verify_address(X509 *leaf, const struct io_address *from, struct buf *dns_names,
-                            struct tls_reason *ret_reason);
+err tls_verify_address(X509 *leaf, const struct io_address *from, struct buf *dns_names,
+                       struct tls_reason *ret_reason);

@@ -6,13 +6,13 @@
 #include "base/buf.h"
 
 /* Appends the standard alphabet with padding. Fails: ERR_LIMIT. */
-MUST err base64_write(struct bytes what, struct buf *out);
+err base64_write(struct bytes what, struct buf *out);
 /* The same as a string. */
 char *base64_text(struct bytes what, struct arena *arena);
 
 /* Reads the standard or the URL-safe alphabet, padded or not; line ends count for nothing. `to`
  * has room for base64_room(text.len). Fails: ERR_SYNTAX. */
-MUST err base64_read(struct bytes text, uint8_t *to, size_t *ret_len);
+err base64_read(struct bytes text, uint8_t *to, size_t *ret_len);
 
 static inline size_t base64_room(size_t text_len)
 {

@@ -16,17 +16,17 @@ struct builder builder_of(struct arena *arena, const struct wire_decode_opts *op
                           size_t input_bytes);
 
 /* Zeroed. All of these fail with ERR_LIMIT, past the bound. */
-MUST err builder_alloc(struct builder *self, size_t n, void **ret_memory);
-MUST err builder_new_message(struct builder *self, const ProtobufCMessageDescriptor *descriptor,
-                             ProtobufCMessage **ret_msg);
+err builder_alloc(struct builder *self, size_t n, void **ret_memory);
+err builder_new_message(struct builder *self, const ProtobufCMessageDescriptor *descriptor,
+                        ProtobufCMessage **ret_msg);
 /* NUL-terminated; a NUL inside becomes C0 80. */
-MUST err builder_copy_string(struct builder *self, struct bytes text, char **ret_copy);
+err builder_copy_string(struct builder *self, struct bytes text, char **ret_copy);
 
 /* Appends `more` zeroed elements to a repeated field and raises its count. The capacity is always
  * the count rounded up to a power of two, so it need not be stored. A field whose elements are
  * scattered over the input costs at most twice its array. */
-MUST err builder_array_grow(struct builder *self, ProtobufCMessage *msg,
-                            const ProtobufCFieldDescriptor *field, size_t more, void **ret_first);
+err builder_array_grow(struct builder *self, ProtobufCMessage *msg,
+                       const ProtobufCFieldDescriptor *field, size_t more, void **ret_first);
 
 /* Marks a singular field as set and returns where its value goes. If another member of its oneof
  * was set, clears the memory that would otherwise be read as a pointer. */

@@ -73,9 +73,9 @@ struct wire_decode_opts {
  *     bool canonical;
  *     TRY(wire_decode(&etcdserverpb__put_request__descriptor, in, arena, NULL, WIRE_OUT(&put),
  *                     &canonical));                                                            */
-MUST err wire_decode(const ProtobufCMessageDescriptor *descriptor, struct bytes in,
-                     struct arena *arena, const struct wire_decode_opts *opts,
-                     ProtobufCMessage **ret_msg, bool *ret_canonical);
+err wire_decode(const ProtobufCMessageDescriptor *descriptor, struct bytes in, struct arena *arena,
+                const struct wire_decode_opts *opts, ProtobufCMessage **ret_msg,
+                bool *ret_canonical);
 
 /* The exact bytes of a decoded string: itself, or a copy where a NUL is inside. NULL is empty. */
 struct bytes wire_string_bytes(struct arena *arena, const char *text);

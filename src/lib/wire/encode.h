@@ -23,5 +23,5 @@ size_t wire_encoded_size(const ProtobufCMessage *msg);
 /* Writes exactly `size` bytes at `at`; size is what wire_encoded_size said. Never fails. */
 void wire_encode_to(const ProtobufCMessage *msg, uint8_t *at, size_t size);
 /* Appends to out. Fails: ERR_LIMIT, out as it was. */
-MUST err wire_encode(const ProtobufCMessage *msg, struct buf *out);
+err wire_encode(const ProtobufCMessage *msg, struct buf *out);
 struct bytes wire_encode_arena(const ProtobufCMessage *msg, struct arena *arena);

@@ -36,24 +36,23 @@ enum wire_json_form {
 };
 
 /* Appends. Pass &msg->base. Fails: ERR_LIMIT of out, which then holds part of the text. */
-MUST err wire_json_write(const ProtobufCMessage *msg, enum wire_json_form form, struct buf *out);
+err wire_json_write(const ProtobufCMessage *msg, enum wire_json_form form, struct buf *out);
 /* Appends text as a JSON string, quotes included, escaped as the form does; what is not UTF-8
  * becomes U+FFFD. Fails: ERR_LIMIT. */
-MUST err wire_json_write_string(struct bytes text, enum wire_json_form form, struct buf *out);
+err wire_json_write_string(struct bytes text, enum wire_json_form form, struct buf *out);
 /* The same for the text of a decoded string field, in which C0 80 stands for a NUL. */
-MUST err wire_json_write_decoded_string(struct bytes text, enum wire_json_form form,
-                                        struct buf *out);
+err wire_json_write_decoded_string(struct bytes text, enum wire_json_form form, struct buf *out);
 
 /* Reads one object; the bounds of opts (or NULL) hold as in wire_decode, from_log does
  * not. With ret_consumed NULL nothing but white space may follow; else it is told how far the
  * object reaches, and more objects may follow.
  * Fails: ERR_SYNTAX; with ret_consumed ERR_TORN if the text ends before the object does
  * (more may come; an empty text too); ERR_LIMIT. */
-MUST err wire_json_parse(const ProtobufCMessageDescriptor *descriptor, struct bytes text,
-                         struct arena *arena, const struct wire_decode_opts *opts,
-                         ProtobufCMessage **ret_msg, size_t *ret_consumed);
+err wire_json_parse(const ProtobufCMessageDescriptor *descriptor, struct bytes text,
+                    struct arena *arena, const struct wire_decode_opts *opts,
+                    ProtobufCMessage **ret_msg, size_t *ret_consumed);
 /* Reads the first object of a client's text and takes it off the text.
  * Fails: as above; *ret_reason, in the arena, names the place, the field and the value. */
-MUST err wire_json_take(const ProtobufCMessageDescriptor *descriptor, struct bytes *text,
-                        struct arena *arena, const struct wire_decode_opts *opts,
-                        ProtobufCMessage **ret_msg, const char **ret_reason);
+err wire_json_take(const ProtobufCMessageDescriptor *descriptor, struct bytes *text,
+                   struct arena *arena, const struct wire_decode_opts *opts,
+                   ProtobufCMessage **ret_msg, const char **ret_reason);

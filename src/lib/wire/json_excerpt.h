@@ -14,5 +14,5 @@
  *
  * A field is cut after WIRE_EXCERPT_FIELD_BYTES, and no field begins once `out` holds `bytes_max`.
  * *ret_whole says that neither happened. Fails: ERR_LIMIT of `out`. */
-MUST err wire_json_write_excerpt(const ProtobufCMessage *message, const char *const *names,
-                                 size_t bytes_max, struct buf *out, bool *ret_whole);
+err wire_json_write_excerpt(const ProtobufCMessage *message, const char *const *names,
+                            size_t bytes_max, struct buf *out, bool *ret_whole);

@@ -33,29 +33,29 @@ static inline bool json_is_word(uint8_t c)
 }
 
 /* The first byte of the next token, without taking it. */
-MUST err json_peek(struct json_scan *self, uint8_t *ret_byte);
+err json_peek(struct json_scan *self, uint8_t *ret_byte);
 /* One of { } [ ] : , */
-MUST err json_take(struct json_scan *self, uint8_t byte);
+err json_take(struct json_scan *self, uint8_t byte);
 /* true, false or null. */
-MUST err json_literal(struct json_scan *self, const char *literal);
+err json_literal(struct json_scan *self, const char *literal);
 /* The text between the quotes, unescaped, proved to be UTF-8: in the input or the arena. */
-MUST err json_string(struct json_scan *self, struct bytes *ret_text);
+err json_string(struct json_scan *self, struct bytes *ret_text);
 /* The digits as they stand. */
-MUST err json_number(struct json_scan *self, struct bytes *ret_text);
+err json_number(struct json_scan *self, struct bytes *ret_text);
 /* Any value, nested at most depth_max deep. */
-MUST err json_skip(struct json_scan *self, unsigned depth_max);
+err json_skip(struct json_scan *self, unsigned depth_max);
 
 /* After a value within an object or array that ends with `close`: another one follows (after a
  * comma, taken), or not (close, taken). */
-MUST err json_more(struct json_scan *self, uint8_t close, bool *ret_more);
+err json_more(struct json_scan *self, uint8_t close, bool *ret_more);
 
 /* Right after an opening bracket: takes `close` if the pair is empty. */
-MUST err json_first(struct json_scan *self, uint8_t close, bool *ret_more);
+err json_first(struct json_scan *self, uint8_t close, bool *ret_more);
 
 /* Takes an object. For each member it calls `read_value`, which must take the member's value. */
 typedef err json_member_fn(struct json_scan *scan, struct bytes name, void *ctx);
-MUST err json_members(struct json_scan *self, json_member_fn *read_value, void *ctx);
+err json_members(struct json_scan *self, json_member_fn *read_value, void *ctx);
 
 /* A number that json_number would give, as an integer: sign and magnitude. 1e3 and 2.0 are
  * whole. Fails: ERR_SYNTAX if it is no such text, not whole, or above 64 bits. */
-MUST err json_integer(struct bytes text, bool *ret_negative, uint64_t *ret_magnitude);
+err json_integer(struct bytes text, bool *ret_negative, uint64_t *ret_magnitude);

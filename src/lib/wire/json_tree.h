@@ -34,13 +34,13 @@ struct json {
 
 /* Reads one value, with at most depth_max arrays and objects inside each other. Only white space
  * may follow. Fails: ERR_SYNTAX; ERR_LIMIT if it is too deep or above 4 GiB. */
-MUST err json_read(struct bytes text, unsigned depth_max, struct arena *arena,
-                   const struct json **ret_value);
+err json_read(struct bytes text, unsigned depth_max, struct arena *arena,
+              const struct json **ret_value);
 /* The same for a text that somebody has typed. Anything may follow the value. It may have single
  * quotes, comments and closing commas, because release 0.1.0 took those in settings. Fails: also
  * ERR_TORN, if the text ends before the value. */
-MUST err json_read_first(struct bytes text, unsigned depth_max, struct arena *arena,
-                         const struct json **ret_value);
+err json_read_first(struct bytes text, unsigned depth_max, struct arena *arena,
+                    const struct json **ret_value);
 
 /* A member, found in linear time. Never NULL, also if `self` is no object: calls can be nested. */
 const struct json *json_get(const struct json *self, const char *name);

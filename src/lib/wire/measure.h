@@ -17,8 +17,8 @@ struct wire_shape {
 
 /* Malformed input is measured as far as it can be read, and is left for the decoder to refuse.
  * Fails: ERR_LIMIT if the input passes a bound of opts, which may be NULL. */
-MUST err wire_measure(const ProtobufCMessageDescriptor *descriptor, struct bytes in,
-                      const struct wire_decode_opts *opts, struct wire_shape *ret_shape);
+err wire_measure(const ProtobufCMessageDescriptor *descriptor, struct bytes in,
+                 const struct wire_decode_opts *opts, struct wire_shape *ret_shape);
 /* The same for the first object of a text. */
-MUST err wire_json_measure(const ProtobufCMessageDescriptor *descriptor, struct bytes text,
-                           const struct wire_decode_opts *opts, struct wire_shape *ret_shape);
+err wire_json_measure(const ProtobufCMessageDescriptor *descriptor, struct bytes text,
+                      const struct wire_decode_opts *opts, struct wire_shape *ret_shape);

@@ -6,12 +6,11 @@
 
 #include "wire/splice.h"
 
-MUST err scan_varint_long(const uint8_t **at, const uint8_t *end, uint64_t *ret_value,
-                          bool *minimal);
+err scan_varint_long(const uint8_t **at, const uint8_t *end, uint64_t *ret_value, bool *minimal);
 
 /* Fails: ERR_SYNTAX if it is cut or longer than 64 bits. */
-MUST static inline err scan_varint(const uint8_t **at, const uint8_t *end, uint64_t *ret_value,
-                                   bool *minimal)
+static inline err scan_varint(const uint8_t **at, const uint8_t *end, uint64_t *ret_value,
+                              bool *minimal)
 {
     const uint8_t *p = *at;
     if (p < end && p[0] < 0x80) {
@@ -28,8 +27,8 @@ MUST static inline err scan_varint(const uint8_t **at, const uint8_t *end, uint6
 }
 
 /* A tag. Fails: ERR_SYNTAX for field number 0 or above the maximum, wire types 6 and 7. */
-MUST static inline err scan_tag(const uint8_t **at, const uint8_t *end, uint32_t *ret_number,
-                                enum wire_type *ret_type, bool *minimal)
+static inline err scan_tag(const uint8_t **at, const uint8_t *end, uint32_t *ret_number,
+                           enum wire_type *ret_type, bool *minimal)
 {
     const uint8_t *p = *at;
     uint64_t tag;
@@ -44,15 +43,15 @@ MUST static inline err scan_tag(const uint8_t **at, const uint8_t *end, uint32_t
 
 /* As the library of etcd up to 3.6 reads a tag: bits beyond the 64th and the number's 32nd are
  * dropped. Fails: ERR_SYNTAX. */
-MUST err scan_tag_loose(const uint8_t **at, const uint8_t *end, uint32_t *ret_number,
-                        enum wire_type *ret_type);
+err scan_tag_loose(const uint8_t **at, const uint8_t *end, uint32_t *ret_number,
+                   enum wire_type *ret_type);
 /* Skips a field as that library does: it counts the ends of groups without checking their numbers.
  * Fails: ERR_SYNTAX. */
-MUST err scan_skip_loose(const uint8_t **at, const uint8_t *end, enum wire_type type);
+err scan_skip_loose(const uint8_t **at, const uint8_t *end, enum wire_type type);
 
 /* A length and the bytes that it announces. Fails: ERR_SYNTAX if they pass the end. */
-MUST static inline err scan_bytes(const uint8_t **at, const uint8_t *end, struct bytes *ret_bytes,
-                                  bool *minimal)
+static inline err scan_bytes(const uint8_t **at, const uint8_t *end, struct bytes *ret_bytes,
+                             bool *minimal)
 {
     const uint8_t *p = *at;
     uint64_t len;
@@ -67,5 +66,5 @@ MUST static inline err scan_bytes(const uint8_t **at, const uint8_t *end, struct
 /* The value of a field whose tag was read, whatever it is; a group with all that is in it.
  * Fails: ERR_SYNTAX; ERR_LIMIT for groups nested deeper than depth_max (which is at most
  * WIRE_GROUP_DEPTH_MAX). */
-MUST err scan_field(const uint8_t **at, const uint8_t *end, uint32_t number, enum wire_type type,
-                    unsigned depth_max, struct wire_field *ret_field);
+err scan_field(const uint8_t **at, const uint8_t *end, uint32_t number, enum wire_type type,
+               unsigned depth_max, struct wire_field *ret_field);

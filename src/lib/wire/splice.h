@@ -134,7 +134,7 @@ wire_varint_take(struct bytes *from, enum wire_varints form, uint64_t *ret_value
 /* Takes the first field off a message that only members write, so that it has no groups. A value
  * of fixed size is given as bytes. Inline, because raft's messages and stored keys pass here.
  * Fails: ERR_SYNTAX. */
-MUST __attribute__((always_inline)) static inline err
+__attribute__((always_inline)) static inline err
 wire_field_take(struct bytes *from, enum wire_varints form, struct wire_field *ret_field)
 {
     uint64_t tag, value;
@@ -178,7 +178,7 @@ static inline struct wire_field_iter wire_field_iter_of(struct bytes message)
  * message; wire_field_iter_end says which. */
 bool wire_field_iter_next(struct wire_field_iter *self, struct wire_field *ret_field);
 /* After false. Fails: ERR_SYNTAX, ERR_LIMIT (groups nested deeper than WIRE_GROUP_DEPTH_MAX). */
-MUST static inline err wire_field_iter_end(const struct wire_field_iter *self)
+static inline err wire_field_iter_end(const struct wire_field_iter *self)
 {
     return self->failed;
 }
@@ -201,4 +201,4 @@ size_t wire_kv_size(const struct wire_kv *kv);
 uint8_t *wire_put_kv(uint8_t *at, const struct wire_kv *kv);
 /* Takes a stored blob apart; key and value point into it. Strict: exactly the bytes that
  * wire_put_kv writes, else ERR_SYNTAX. */
-MUST err wire_kv_read(struct bytes blob, struct wire_kv *ret_kv);
+err wire_kv_read(struct bytes blob, struct wire_kv *ret_kv);

@@ -3,8 +3,6 @@
 
 #include "etcdserverpb.pb-c.h"
 
-#include <stdbool.h>
-
 static inline bool wire_ops_are_ranges(Etcdserverpb__RequestOp *const *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++)

@@ -17,8 +17,8 @@ struct cluster_list {
 #define CLUSTER_MEMBERS_MAX 1024
 
 /* Fails: ERR_SYNTAX, ERR_LIMIT; *ret_reason in etcd's words. */
-MUST err cluster_list_parse(struct arena *arena, const char *text, struct cluster_list *ret_list,
-                            const char **ret_reason);
+err cluster_list_parse(struct arena *arena, const char *text, struct cluster_list *ret_list,
+                       const char **ret_reason);
 /* NAME=URL,… with each URL spelled as etcd spells it when it makes a member's ID. */
 const char *cluster_list_text(struct arena *arena, const struct cluster_list *self);
 /* Whether a peer URL is listed twice. */
@@ -26,8 +26,8 @@ bool cluster_list_has_duplicate(const struct cluster_list *self);
 /* That this member is in it, with the URLs that it advertises (both ways), no URL twice, and no
  * client URL of its own on another member's host. The URL comparison is left out for a member that
  * joins (must_match false). Fails: ERR_USAGE. */
-MUST err cluster_list_check(struct arena *arena, const struct cluster_list *self,
-                            const struct config *config, bool must_match, const char **ret_reason);
+err cluster_list_check(struct arena *arena, const struct cluster_list *self,
+                       const struct config *config, bool must_match, const char **ret_reason);
 /* Whether one of the URLs is `url`, or has its address. May wait for a name server. */
 bool cluster_urls_have(struct arena *arena, struct text_list urls, const char *url);
 /* Blocks for up to 30 s, as etcd does, while this member's listed and advertised URLs cannot be

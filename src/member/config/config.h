@@ -160,12 +160,12 @@ static inline int64_t config_lease_ttl_min_s(const struct config *self)
 enum learner_role config_learner_role(const struct config *self);
 /* The version that --cluster-version-max names; major 0: it is not set.
  * Fails: ERR_SYNTAX, which config_load has refused. */
-MUST err config_version_max(const struct config *self, struct cluster_version *ret_version);
+err config_version_max(const struct config *self, struct cluster_version *ret_version);
 
 /* What --auto-compaction-mode and -retention say: a period or a number of revisions, of which one
  * or both are 0. Fails: ERR_SYNTAX, with *ret_reason in the arena. */
-MUST err config_compaction(const struct config *self, struct arena *arena, int64_t *ret_period_ns,
-                           int64_t *ret_revisions, const char **ret_reason);
+err config_compaction(const struct config *self, struct arena *arena, int64_t *ret_period_ns,
+                      int64_t *ret_revisions, const char **ret_reason);
 /* Finds a trailing comment in a value; NULL if there is none. People copy files of settings with
  * such comments, and systemd passes them on as part of the value (after a closing quote it drops
  * the blank between the two). A name or a path would silently accept them. */

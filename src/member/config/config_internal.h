@@ -29,24 +29,24 @@ extern const struct setting settings[CONFIG_COUNT];
 
 /* Sets one from its text. Fails: ERR_SYNTAX, *ret_reason in etcd's words; ERR_USAGE if the text
  * must not be quoted, with a reason that names the flag. */
-MUST err config_set(struct config *self, enum config_setting which, struct bytes text,
-                    const char **ret_reason);
+err config_set(struct config *self, enum config_setting which, struct bytes text,
+               const char **ret_reason);
 /* The flag of a secret setting that this value has swallowed (base/secret.h), or NULL. */
 const char *config_find_swallowed(const char *value);
 /* Gives it its default again. */
 void config_reset(struct config *self, enum config_setting which);
 /* Go's strconv.ParseBool. Fails: ERR_SYNTAX. */
-MUST err config_read_bool(const char *text, bool *ret_value, const char **ret_reason);
+err config_read_bool(const char *text, bool *ret_value, const char **ret_reason);
 /* Fails: ERR_NOT_FOUND. */
-MUST err config_find_flag(struct bytes name, enum config_setting *ret_which);
+err config_find_flag(struct bytes name, enum config_setting *ret_which);
 /* Reads a YAML or JSON file. Fails: any; *ret_reason is etcd's text. */
-MUST err config_read_file(struct config *self, const char *path, enum config_outcome *ret_outcome,
-                          const char **ret_reason);
+err config_read_file(struct config *self, const char *path, enum config_outcome *ret_outcome,
+                     const char **ret_reason);
 /* The rules that hold between settings. Fails: ERR_USAGE. */
-MUST err config_verify(struct config *self, const char **ret_reason);
+err config_verify(struct config *self, const char **ret_reason);
 /* Parts of config_verify. The first fills in self->log. */
-MUST err config_read_log(struct config *self, const char **ret_reason);
-MUST err config_verify_tracing(struct config *self, const char **ret_reason);
+err config_read_log(struct config *self, const char **ret_reason);
+err config_verify_tracing(struct config *self, const char **ret_reason);
 /* Whether the first members are to be found in DNS or at a discovery service. */
 static inline bool config_discovers(const struct config *self)
 {
@@ -82,7 +82,7 @@ void config_old_note_ca_file(struct config *self, enum config_setting which, con
 /* Keeps the value for config_old_apply. A flag wins over a variable. */
 void config_old_collect(struct config *self, unsigned index, const char *text, bool is_flag);
 /* Sets the successors, and leaves a notice for each. Fails: ERR_SYNTAX, ERR_USAGE. */
-MUST err config_old_apply(struct config *self, const char **ret_reason);
+err config_old_apply(struct config *self, const char **ret_reason);
 
 /* ── config_guards.c ── */
 

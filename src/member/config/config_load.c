@@ -228,7 +228,7 @@ static void report_misspelt_guards(struct config *self, char *const *environment
         const char *value = variable_value(environment, row->variable), *unused;
         bool is_on = true;
         if (value && settings[row->meant].kind == KIND_BOOL)
-            (void)config_read_bool(value, &is_on, &unused).code;
+            (void)config_read_bool(value, &is_on, &unused);
         if (!value || !is_on || self->is_set[row->meant] || config_guard_is_on(self, row->meant))
             continue;
         idle_guards_add(&self->idle_guards,
@@ -288,7 +288,7 @@ static bool is_strict_beside_file(const struct config *self, char *const *enviro
     const char *value = variable_value(environment, "ETCD_STRICT_GUARDS"), *unused;
     bool is_strict = self->strict_guards;
     if (value && !self->is_set[CONFIG_strict_guards])
-        (void)config_read_bool(value, &is_strict, &unused).code;
+        (void)config_read_bool(value, &is_strict, &unused);
     return is_strict;
 }
 
@@ -430,5 +430,5 @@ void config_usage(struct buf *out)
     (void)!buf_printf(out, "\nFlags of etcd 3.3 to 3.6; the log says what becomes of each:\n\n")
         .code;
     for (unsigned i = 0; config_old_name(i); i++)
-        (void)!buf_printf(out, "    --%s\n", config_old_name(i)).code;
+        (void)buf_printf(out, "    --%s\n", config_old_name(i));
 }

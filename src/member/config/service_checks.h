@@ -11,6 +11,6 @@
 /* Refuses to make a new, empty member if systemd dropped a line of the settings, or if another data
  * directory lies in a usual place. For a member that has its data, a dropped line is a warning.
  * Fails: ERR_USAGE. */
-MUST err service_check_start(struct config *config, const char **ret_reason);
+err service_check_start(struct config *config, const char **ret_reason);
 /* If the reason names a variable of the settings file, adds the file and the line to it. */
 const char *service_locate_reason(struct config *config, const char *reason);

@@ -37,8 +37,8 @@ struct service_choice {
 
 /* Fails: ERR_NOT_FOUND if there is no such file or service, and self is then empty; ERR_LIMIT;
  * errors of files. *ret_reason is for people. */
-MUST err service_settings_read(struct service_settings *self, struct service_choice choice,
-                               struct arena *arena, const char **ret_reason);
+err service_settings_read(struct service_settings *self, struct service_choice choice,
+                          struct arena *arena, const char **ret_reason);
 /* NULL if the variable is not set. */
 const char *service_settings_variable(const struct service_settings *self, const char *name);
 
@@ -50,5 +50,5 @@ struct service_member {
 
 /* From the flags, the variables, or the configuration file that they name. Other variables may be
  * wrong. Fails: ERR_USAGE if the flags or that file cannot be read. */
-MUST err service_settings_member(const struct service_settings *self, struct arena *arena,
-                                 struct service_member *ret_member, const char **ret_reason);
+err service_settings_member(const struct service_settings *self, struct arena *arena,
+                            struct service_member *ret_member, const char **ret_reason);

@@ -75,7 +75,7 @@ struct boot {
 
 /* Opens a directory that this process has used before, and installs the store that it has received.
  * Fails: any; *ret_reason (arena) is for people. boot_done is to be called whatever the outcome. */
-MUST err boot_reopen(struct boot *self, const struct boot_config *config, const char **ret_reason);
+err boot_reopen(struct boot *self, const struct boot_config *config, const char **ret_reason);
 /* For stores that are built beside the one in use; index and suffix are the caller's. */
 struct storage_build_config boot_build_config(struct boot *self, const struct boot_config *config);
 /* Call once the replica runs. Drops the references to its first entries, so that the log can
@@ -89,20 +89,19 @@ void boot_done(struct boot *self);
 
 void boot_init(struct boot *self, const struct boot_config *config);
 /* Closes the open store, and sets has_store, store_index and store_mark. */
-MUST err boot_find_store(struct boot *self, const struct boot_config *config,
-                         const char **ret_reason);
+err boot_find_store(struct boot *self, const struct boot_config *config, const char **ret_reason);
 /* Locks and reads the log, unless that is done, and loads the store that was found. */
 void boot_load(struct boot *self, const struct boot_config *config, struct boot_finding *ret_log,
                struct boot_finding *ret_store);
 /* Where raft begins. A store that did not load counts as absent. A refusal sets *ret_fit too. */
-MUST err boot_fit(struct boot *self, const struct boot_config *config, struct wal_start *ret_fit,
-                  const char **ret_reason);
+err boot_fit(struct boot *self, const struct boot_config *config, struct wal_start *ret_fit,
+             const char **ret_reason);
 /* Names the received store. It is to be found and loaded next. */
-MUST err boot_install(struct boot *self, const struct boot_config *config, const char **ret_reason);
+err boot_install(struct boot *self, const struct boot_config *config, const char **ret_reason);
 /* Makes log and store writable, and removes the other stores. If start.lacks_store is set, an empty
  * store is opened instead, under a name that no start takes for the member's. */
-MUST err boot_prepare(struct boot *self, const struct boot_config *config, const char **ret_reason);
-MUST err boot_fill_start(struct boot *self, const char **ret_reason);
+err boot_prepare(struct boot *self, const struct boot_config *config, const char **ret_reason);
+err boot_fill_start(struct boot *self, const char **ret_reason);
 
 /* So that boot_load reads it again. */
 void boot_close_log(struct boot *self);
@@ -117,8 +116,8 @@ struct wal_log_config boot_log_config(struct boot *self, const struct boot_confi
 /* The path of the store with this index, in the arena. */
 const char *boot_store_dir(struct boot *self, uint64_t index);
 /* Sets *ret_reason to "WHAT PATH: ERROR; REMEDY", and returns e. */
-MUST static inline err boot_refuse(struct boot *self, const char **ret_reason, err e,
-                                   const char *what, const char *path)
+static inline err boot_refuse(struct boot *self, const char **ret_reason, err e, const char *what,
+                              const char *path)
 {
     *ret_reason =
         arena_printf(&self->arena, "%s %s: %s; %s", what, path, err_text(e), remedy_of(e));

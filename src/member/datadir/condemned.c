@@ -21,7 +21,7 @@ bool condemned_is_marked(const struct io_fs *fs, const char *store_dir)
 
 void condemned_unmark(const struct io_fs *fs, const char *store_dir)
 {
-    (void)marker_remove(fs, store_dir, MARK_NAME).code;
+    (void)marker_remove(fs, store_dir, MARK_NAME);
 }
 
 err condemned_keep(const struct io_fs *fs, const char *parent, uint64_t index)

@@ -14,10 +14,9 @@
 #define CONDEMNED_EVIDENCE_SUFFIX ".damaged"
 
 /* Durably marks the store in store_dir. The mark says where the damage is. Fails: as files do. */
-MUST err condemned_mark(const struct io_fs *fs, const char *store_dir,
-                        const struct revlog_fault *fault);
+err condemned_mark(const struct io_fs *fs, const char *store_dir, const struct revlog_fault *fault);
 bool condemned_is_marked(const struct io_fs *fs, const char *store_dir);
 /* The store has turned out to be sound. A mark that stays does no harm. */
 void condemned_unmark(const struct io_fs *fs, const char *store_dir);
 /* Gives the store with this index the name of evidence. Fails: as files do. */
-MUST err condemned_keep(const struct io_fs *fs, const char *parent, uint64_t index);
+err condemned_keep(const struct io_fs *fs, const char *parent, uint64_t index);

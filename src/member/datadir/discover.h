@@ -8,7 +8,7 @@
 /* For a member that has no log yet. *ret_config is config itself if it asks for no discovery, or
  * else a copy in the arena that reads as if --initial-cluster had been given.
  * Fails: with *ret_reason (arena). */
-MUST err discover_cluster(const struct config *config, struct arena *arena,
-                          const struct config **ret_config, const char **ret_reason);
+err discover_cluster(const struct config *config, struct arena *arena,
+                     const struct config **ret_config, const char **ret_reason);
 /* For a member that has a log: warns if the settings ask for a discovery service. */
 void discover_skip(const struct config *config);

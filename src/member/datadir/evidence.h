@@ -18,4 +18,4 @@
 /* The folder of that member's files below DATA or WAL-DIR, in the arena. */
 const char *evidence_path(struct arena *arena, const char *below, uint64_t member_id);
 /* The boot holds the lock of the log. Durable on return. Fails: errors of files. */
-MUST err evidence_keep(struct boot *boot, const struct boot_config *config, uint64_t member_id);
+err evidence_keep(struct boot *boot, const struct boot_config *config, uint64_t member_id);

@@ -121,7 +121,7 @@ static err jump_alone(struct boot *boot, const struct boot_config *config, int64
                                     jump.index, jump.from, jump.to);
     err e = marker_write(config->fs, boot->member_dir, NOTE_NAME, bytes_str(note));
     if (e.code)
-        (void)storage_store_remove(config->fs, boot->store_parent, jump.index, STAGED_SUFFIX).code;
+        (void)storage_store_remove(config->fs, boot->store_parent, jump.index, STAGED_SUFFIX);
     else
         record(boot, config, jump.index, term, &conf);
     return e;

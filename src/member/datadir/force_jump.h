@@ -27,8 +27,8 @@ int64_t force_jump_target(int64_t revision, int64_t amount);
 
 /* After boot_prepare. Closes log and store, which are to be observed again. Changes nothing if it
  * fails: ERR_DISK_FULL; ERR_CORRUPT; ERR_LIMIT; errors of files. *ret_reason is for people. */
-MUST err force_jump_run(struct boot *boot, const struct boot_config *config, int64_t amount,
-                        const char **ret_reason);
+err force_jump_run(struct boot *boot, const struct boot_config *config, int64_t amount,
+                   const char **ret_reason);
 /* The last jump that was begun in this directory. False if there is none, or it cannot be read. */
 bool force_jump_recall(const struct boot *boot, const struct io_fs *fs,
                        struct force_jump *ret_jump);

@@ -12,6 +12,6 @@
  * voter or knows that it was removed. Silence counts as a lost cluster, and etcd before 3.5 cannot
  * be asked. Fails: ERR_USAGE if a member has a leader; errors of reading the log. *ret_reason is
  * for people (boot's arena). */
-MUST err force_learner_check(struct boot *boot, struct survey *survey, const char **ret_reason);
+err force_learner_check(struct boot *boot, struct survey *survey, const char **ret_reason);
 /* After survey_run: the URL of a member of this cluster that has a leader; NULL if none has. */
 const char *force_learner_find_leader(const struct survey *survey);

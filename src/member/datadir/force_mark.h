@@ -10,9 +10,8 @@
 
 /* Before forcing a member that has other voters; changes nothing. Fails: ERR_USAGE if the flag was
  * left in place; errors of files. *ret_reason is for people (boot's arena). */
-MUST err force_mark_check(struct boot *boot, const struct boot_config *config,
-                          const char **ret_reason);
+err force_mark_check(struct boot *boot, const struct boot_config *config, const char **ret_reason);
 /* Writes or removes the mark. It must follow the forcing, or a start that is killed between the two
  * could not be repeated. */
-MUST err force_mark_set(struct boot *boot, const struct boot_config *config, bool forced,
-                        const char **ret_reason);
+err force_mark_set(struct boot *boot, const struct boot_config *config, bool forced,
+                   const char **ret_reason);

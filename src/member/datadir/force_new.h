@@ -10,14 +10,14 @@
 
 /* After the log was prepared and the store is loaded.
  * Fails: any of reading the log; *ret_reason is for people (boot's arena). */
-MUST err boot_force_new_cluster(struct boot *self, const struct boot_config *config,
-                                const char **ret_reason);
+err boot_force_new_cluster(struct boot *self, const struct boot_config *config,
+                           const char **ret_reason);
 /* For force_jump.h: applies the rest of the log and those entries to the state in memory, and
  * publishes it. *ret_index lies behind all of them. Fails: as log_replay_entry. */
-MUST err force_new_apply(struct boot *self, uint64_t *ret_index);
+err force_new_apply(struct boot *self, uint64_t *ret_index);
 /* The history after a forcing at this index. The member draws a new ID once it leads. */
 struct history force_new_history(const struct boot *self, uint64_t index);
 /* Whether forcing would remove a voter. Changes nothing. Fails: any of reading the log. */
-MUST err force_new_finds_other_voters(struct boot *self, bool *ret_found);
+err force_new_finds_other_voters(struct boot *self, bool *ret_found);
 /* Whether this member is a voter at the end of its log. Fails: as above. */
-MUST err force_new_finds_own_vote(struct boot *self, bool *ret_found);
+err force_new_finds_own_vote(struct boot *self, bool *ret_found);

@@ -11,9 +11,9 @@
 #define FORCED_OUT_NAME "forced-out"
 
 /* Fails: errors of files. */
-MUST err forced_out_record(const struct io_fs *fs, const char *member_dir);
+err forced_out_record(const struct io_fs *fs, const char *member_dir);
 /* Fails: ERR_USAGE if the file is there; errors of files. *ret_reason is for people. */
-MUST err forced_out_check(const struct io_fs *fs, const char *member_dir, struct arena *arena,
-                          const char **ret_reason);
+err forced_out_check(const struct io_fs *fs, const char *member_dir, struct arena *arena,
+                     const char **ret_reason);
 /* What the operator can do. */
 const char *forced_out_remedy(const char *member_dir, struct arena *arena);

@@ -17,11 +17,11 @@ struct founding {
 
 /* From --initial-cluster, --initial-cluster-token, --name and --initial-advertise-peer-urls.
  * Fails: as cluster_list_parse, cluster_list_check and membership_parse_initial. */
-MUST err founding_of(const struct config *config, struct arena *arena,
-                     struct founding *ret_founding, const char **ret_reason);
+err founding_of(const struct config *config, struct arena *arena, struct founding *ret_founding,
+                const char **ret_reason);
 /* One committed conf change a member, ascending id, from index 1 in term 1.
  * Fails: ERR_LIMIT if a member's URLs are too long. */
-MUST err founding_entries(const struct membership *members, struct arena *arena,
-                          struct raft_entry **ret_entries);
+err founding_entries(const struct membership *members, struct arena *arena,
+                     struct raft_entry **ret_entries);
 /* Lets members compare their --initial-cluster-token without sending it. */
 uint64_t founding_token_digest(const struct config *config);

@@ -215,14 +215,14 @@ static err source_open(struct source *self, const struct io_fs *fs, const char *
 uint64_t import_db_index(const struct io_fs *fs, const char *path)
 {
     AUTO(source_done) struct source source = {0};
-    (void)source_open(&source, fs, path).code;
+    (void)source_open(&source, fs, path);
     return source.facts.index;
 }
 
 struct cluster_version import_db_version(const struct io_fs *fs, const char *path)
 {
     AUTO(source_done) struct source source = {0};
-    (void)source_open(&source, fs, path).code;
+    (void)source_open(&source, fs, path);
     return source.facts.cluster_version;
 }
 

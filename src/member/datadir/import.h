@@ -39,10 +39,10 @@ struct import {
 };
 
 /* Changes nothing. Fails: ERR_MISMATCH (namesake.h); otherwise as import_run. */
-MUST err import_find(struct import *self, const char **ret_reason);
+err import_find(struct import *self, const char **ret_reason);
 /* Builds the store, and names it in place of ours.
  * Fails: ERR_CORRUPT, ERR_DISK_FULL, ERR_ACCESS, ERR_IO, with *ret_reason. */
-MUST err import_run(struct import *self, const char **ret_reason);
+err import_run(struct import *self, const char **ret_reason);
 /* 0 if the file cannot be read, or is the empty one that a failed start of etcd leaves. */
 uint64_t import_db_index(const struct io_fs *fs, const char *path);
 /* Its cluster version; major 0 if it has none, or cannot be read. */

@@ -33,9 +33,9 @@ struct index_lag {
 
 /* Sets all fields except `disproved`. `stored` is the db's consistent index. The file need not have
  * been checked. Fails: as wal_log_entries. */
-MUST err index_lag_find(struct index_lag *self, const struct bolt_file *db, uint64_t stored,
-                        struct wal_log *log, uint64_t commit);
+err index_lag_find(struct index_lag *self, const struct bolt_file *db, uint64_t stored,
+                   struct wal_log *log, uint64_t commit);
 /* Applies what the db may lack of an entry after `held`, to the state that was loaded from it.
  * Fails: ERR_AGAIN by rule 3: drop the state, and find again; as log_replay_entry. */
-MUST err index_lag_replay(struct index_lag *self, struct wal_log *log, uint64_t index,
-                          struct state *state);
+err index_lag_replay(struct index_lag *self, struct wal_log *log, uint64_t index,
+                     struct state *state);

@@ -22,12 +22,11 @@
 
 /* Once the log's metadata is read, before the store that was found is opened. Sets
  * self->start.history, and changes no file. */
-MUST err lineage_check_mark(struct boot *self, const struct boot_config *config,
-                            const char **ret_reason);
+err lineage_check_mark(struct boot *self, const struct boot_config *config,
+                       const char **ret_reason);
 /* After boot_load, before a takeover, for which it sets self->origin. Changes nothing. */
-MUST err lineage_check_contents(struct boot *self, const struct boot_config *config,
-                                const char **ret_reason);
+err lineage_check_contents(struct boot *self, const struct boot_config *config,
+                           const char **ret_reason);
 /* Once the store is chosen: sets self->origin and self->start.peers_ahead, and marks the store if
  * that adds anything. */
-MUST err lineage_settle(struct boot *self, const struct boot_config *config,
-                        const char **ret_reason);
+err lineage_settle(struct boot *self, const struct boot_config *config, const char **ret_reason);

@@ -20,4 +20,4 @@ struct log_metadata {
 uint64_t log_id_new(uint64_t seed);
 struct bytes log_metadata_encode(const struct log_metadata *self, struct arena *arena);
 /* Fails: ERR_CORRUPT. */
-MUST err log_metadata_decode(struct bytes bytes, struct log_metadata *ret_metadata);
+err log_metadata_decode(struct bytes bytes, struct log_metadata *ret_metadata);

@@ -10,10 +10,10 @@
 #include <limits.h>
 #include <sys/param.h>
 
-_Static_assert((int)STATE_CONF_ADD == RAFT_ADD_NODE && (int)STATE_CONF_REMOVE == RAFT_REMOVE_NODE &&
-                   (int)STATE_CONF_UPDATE == RAFT_UPDATE_NODE &&
-                   (int)STATE_CONF_ADD_LEARNER == RAFT_ADD_LEARNER,
-               "both have the numbers of raftpb.ConfChangeType");
+static_assert((int)STATE_CONF_ADD == RAFT_ADD_NODE && (int)STATE_CONF_REMOVE == RAFT_REMOVE_NODE &&
+                  (int)STATE_CONF_UPDATE == RAFT_UPDATE_NODE &&
+                  (int)STATE_CONF_ADD_LEARNER == RAFT_ADD_LEARNER,
+              "both have the numbers of raftpb.ConfChangeType");
 
 struct raft_conf_state conf_state_of_members(const struct membership *members)
 {

@@ -18,7 +18,7 @@
 
 /* For a start that would run with the store that it has observed.
  * Fails: ERR_MISMATCH; as wal_log_entries; as opening the peer port. *ret_reason says why. */
-MUST err lone_store_check(struct observation *seen, const char **ret_reason);
+err lone_store_check(struct observation *seen, const char **ret_reason);
 
 /* Whether the settings list several hosts, and do not force a cluster of one. */
 bool lone_store_may_apply(const struct config *config, struct arena *arena,

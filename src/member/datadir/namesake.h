@@ -21,6 +21,5 @@
 bool namesake_shares_url(const struct member *listed, const struct url_list *urls);
 /* member_id: the log's. A forced start passes, because it removes all other members.
  * Fails: ERR_MISMATCH, with *ret_reason in the arena. */
-MUST err namesake_check(const struct config *config, uint64_t member_id,
-                        const struct member *members, size_t count, struct arena *arena,
-                        const char **ret_reason);
+err namesake_check(const struct config *config, uint64_t member_id, const struct member *members,
+                   size_t count, struct arena *arena, const char **ret_reason);

@@ -123,7 +123,7 @@ static struct boot_finding missing_log(struct observation *self)
     const struct boot *boot = self->boot;
     const char *inside = FORMAT("%s/wal", boot->member_dir);
     bool is_inside = false;
-    (void)wal_log_exists(self->config->boot.fs, inside, &is_inside).code;
+    (void)wal_log_exists(self->config->boot.fs, inside, &is_inside);
     const char *remedy =
         is_inside ? FORMAT(
                         "a log lies in %s, as after a restore without --wal-dir: move its "
@@ -286,7 +286,7 @@ static err read_parts(struct observation *self, const char *etcd_db)
     struct start_facts *facts = &self->facts;
     struct boot_finding log, store;
     boot_load(boot, &self->config->boot, &log, &store);
-    (void)judge(self, &facts->store, store).code;
+    (void)judge(self, &facts->store, store);
     TRY(judge(self, &facts->log, log));
     if (stays_out(self))
         return OK;
@@ -454,7 +454,7 @@ static enum start_peers ask_as_member(struct observation *self)
     bool has_ids = (stored || boot->log_recovery.metadata.len) && self->facts.marker != MARKER_LOST;
     survey->cluster_id = has_ids ? boot->cluster_id : mark->cluster_id;
     survey->member_id = has_ids ? boot->member_id : mark->new_id ?: mark->old_id;
-    (void)read_list(self, &self->objection.reason).code;
+    (void)read_list(self, &self->objection.reason);
     if (self->config->may_ask)
         survey_run(survey, stored && stored->count > 1
                                ? membership_urls_of_others(stored, boot->member_id, &boot->arena)

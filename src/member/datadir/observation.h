@@ -51,4 +51,4 @@ void observation_make(struct observation *self, struct boot *boot,
 void observation_done(struct observation *self);
 bool observation_is_empty(const struct observation *self);
 /* Why the start refuses, and the way to the data; or why it waits, with ERR_AGAIN. */
-MUST err observation_explain(const struct observation *self, const char **ret_reason);
+err observation_explain(const struct observation *self, const char **ret_reason);

@@ -28,10 +28,9 @@ struct opened_store {
 /* storage_config->dir is the directory; its load, if set, is given the mvcc_store; limits may be
  * NULL. *ret_reason, in the arena, is for people. Fails: as storage_store_open; ERR_CORRUPT; what
  * state_new fails with. To be closed whatever the outcome. */
-MUST err opened_store_open(struct opened_store *self,
-                           const struct storage_store_config *storage_config,
-                           const struct tail_limits *limits, const struct store_settings *settings,
-                           struct arena *arena, const char **ret_reason);
+err opened_store_open(struct opened_store *self, const struct storage_store_config *storage_config,
+                      const struct tail_limits *limits, const struct store_settings *settings,
+                      struct arena *arena, const char **ret_reason);
 /* Warns of damage that the opening has repaired or skipped, because the disk may be failing. */
 void opened_store_log_damage(const struct opened_store *self, const char *dir);
 /* The replica has taken the state (and with it mvcc). */

@@ -13,8 +13,8 @@
 /* Whether the file is a placeholder, of this release or another. */
 bool placeholder_is_at(const struct io_fs *fs, const char *path);
 /* Writes it under a temporary name into the open folder `snap`. */
-MUST err placeholder_prepare(const struct io_fs *fs, int snap);
+err placeholder_prepare(const struct io_fs *fs, int snap);
 /* Names the prepared file `db`, in place of whatever has that name. */
-MUST err placeholder_name(const struct io_fs *fs, int snap);
+err placeholder_name(const struct io_fs *fs, int snap);
 /* Makes the folder `snap` in `member_dir` and the placeholder in it, unless there is a `db`. */
-MUST err placeholder_ensure(const struct io_fs *fs, const char *member_dir);
+err placeholder_ensure(const struct io_fs *fs, const char *member_dir);

@@ -39,7 +39,7 @@ uint64_t repair_record_wait_s(const struct io_fs *fs, const char *data_dir, uint
 void repair_record_withdraw(const struct io_fs *fs, const char *data_dir)
 {
     char path[PATH_MAX];
-    (void)marker_remove(fs, member_dir(data_dir, path), REPAIR_RECORD_NAME).code;
+    (void)marker_remove(fs, member_dir(data_dir, path), REPAIR_RECORD_NAME);
 }
 
 void repair_record_migrate(const struct io_fs *fs, const char *data_dir)
@@ -48,7 +48,7 @@ void repair_record_migrate(const struct io_fs *fs, const char *data_dir)
     if (marker_find(fs, data_dir, REPAIR_RECORD_NAME).code ||
         io_open(fs, IO_CWD, data_dir, IO_READ | IO_DIRECTORY, 0, &dir).code)
         return;
-    (void)io_rename(fs, dir, REPAIR_RECORD_NAME, dir, "member/" REPAIR_RECORD_NAME).code;
+    (void)io_rename(fs, dir, REPAIR_RECORD_NAME, dir, "member/" REPAIR_RECORD_NAME);
     io_close(fs, dir);
 }
 

@@ -22,5 +22,5 @@ void repair_record_withdraw(const struct io_fs *fs, const char *data_dir);
 void repair_record_migrate(const struct io_fs *fs, const char *data_dir);
 /* Durably replaces the record. Call it before the step that moves the damaged files to `evidence`.
  * Fails: errors of files. */
-MUST err repair_record_write(const struct io_fs *fs, const char *data_dir, uint64_t now_s,
-                             const char *evidence);
+err repair_record_write(const struct io_fs *fs, const char *data_dir, uint64_t now_s,
+                        const char *evidence);

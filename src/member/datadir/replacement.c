@@ -211,7 +211,7 @@ void replacement_finish(struct replacement *self, const struct io_fs *fs, const 
     }
     if (!self->is_successor || !view->is_published || (view->is_learner && self->mark.votes))
         return;
-    (void)replacement_mark_remove(fs, data_dir).code; /* else the next start tries again */
+    (void)replacement_mark_remove(fs, data_dir); /* else the next start tries again */
     self->is_successor = false;
     CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "this member has been replaced",
               LOG_HEX("old-member-id", self->mark.old_id),
@@ -249,7 +249,7 @@ err replacement_doubt(struct replacement *self, enum replacement_step step, cons
     if (view->members->count > 1)
         mark.peers = membership_urls_of_others(view->members, view->member_id, &arena);
     if (!mark.peers.count)
-        (void)member_urls_parse(caller_urls, &arena, &mark.peers).code;
+        (void)member_urls_parse(caller_urls, &arena, &mark.peers);
     self->is_doubted = step == REPLACEMENT_DOUBTED;
     self->is_successor &= self->is_doubted;
     return replacement_mark_write(fs, data_dir, &mark);

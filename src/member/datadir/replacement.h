@@ -39,16 +39,14 @@ const char *replacement_refusal_text(err e);
 
 /* ── For startup.c. They fail as startup_open does. ── */
 
-MUST err replacement_claim(struct replacement *self, struct observation *seen,
+err replacement_claim(struct replacement *self, struct observation *seen, const char **ret_reason);
+err replacement_quarantine(struct replacement *self, const struct observation *seen,
                            const char **ret_reason);
-MUST err replacement_quarantine(struct replacement *self, const struct observation *seen,
-                                const char **ret_reason);
 /* Has the new ID added, and sets seen->joins and seen->listed_id. */
-MUST err replacement_add(struct replacement *self, struct observation *seen,
-                         const char **ret_reason);
+err replacement_add(struct replacement *self, struct observation *seen, const char **ret_reason);
 /* Writes the mark. */
-MUST err replacement_note(struct replacement *self, enum replacement_step step,
-                          const struct observation *seen, const char **ret_reason);
+err replacement_note(struct replacement *self, enum replacement_step step,
+                     const struct observation *seen, const char **ret_reason);
 /* The start has succeeded. */
 void replacement_opened(struct replacement *self, const struct observation *seen);
 
@@ -63,6 +61,6 @@ void replacement_finish(struct replacement *self, const struct io_fs *fs, const 
 /* Durably marks the log as REPLACEMENT_DOUBTED or REPLACEMENT_LOST. A member that knows no
  * other will ask at caller_urls, which are joined by commas and may be empty.
  * Fails: ERR_MISMATCH if a restore has taken the place of its files; errors of files. */
-MUST err replacement_doubt(struct replacement *self, enum replacement_step step,
-                           const struct io_fs *fs, const char *data_dir,
-                           const struct replica_view *view, struct bytes caller_urls);
+err replacement_doubt(struct replacement *self, enum replacement_step step, const struct io_fs *fs,
+                      const char *data_dir, const struct replica_view *view,
+                      struct bytes caller_urls);

@@ -38,14 +38,14 @@ struct replacement_mark {
 /* The text lies in the arena. */
 const char *replacement_mark_format(const struct replacement_mark *self, struct arena *arena);
 /* The URLs lie in the arena. Fails: ERR_CORRUPT. */
-MUST err replacement_mark_parse(struct bytes text, struct arena *arena,
-                                struct replacement_mark *ret_mark);
+err replacement_mark_parse(struct bytes text, struct arena *arena,
+                           struct replacement_mark *ret_mark);
 
 /* Fails: ERR_NOT_FOUND if there is none; ERR_CORRUPT; errors of files. */
-MUST err replacement_mark_read(const struct io_fs *fs, const char *data_dir, struct arena *arena,
-                               struct replacement_mark *ret_mark);
+err replacement_mark_read(const struct io_fs *fs, const char *data_dir, struct arena *arena,
+                          struct replacement_mark *ret_mark);
 /* Durable on return. Fails: errors of files. */
-MUST err replacement_mark_write(const struct io_fs *fs, const char *data_dir,
-                                const struct replacement_mark *mark);
+err replacement_mark_write(const struct io_fs *fs, const char *data_dir,
+                           const struct replacement_mark *mark);
 /* Durable on return. Fails: errors of files. */
-MUST err replacement_mark_remove(const struct io_fs *fs, const char *data_dir);
+err replacement_mark_remove(const struct io_fs *fs, const char *data_dir);

@@ -19,12 +19,12 @@ struct restored {
 };
 
 /* Fails: ERR_LIMIT if there are too many members. */
-MUST err restored_init(struct restored *self, const struct founding *founding,
-                       uint64_t bump_revision, uint64_t seed, struct arena *arena);
+err restored_init(struct restored *self, const struct founding *founding, uint64_t bump_revision,
+                  uint64_t seed, struct arena *arena);
 /* The file has passed bolt_file_check. Of `config`, index, owner, mark and omits_bumps are set
  * here. Fails: ERR_CORRUPT, perhaps with *fault; ERR_LIMIT if the bump is too large; as the calls
  * of storage/build.h. */
-MUST err restored_make_store(struct restored *self, struct storage_build_config config,
-                             const struct bolt_file *file, struct bolt_fault *fault);
+err restored_make_store(struct restored *self, struct storage_build_config config,
+                        const struct bolt_file *file, struct bolt_fault *fault);
 /* For wal_log_create, after restored_make_store. It points into self. */
 struct wal_log_bootstrap restored_log(const struct restored *self);

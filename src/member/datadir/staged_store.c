@@ -206,7 +206,7 @@ err staged_store_make(const struct staged_store *self, struct bytes file, struct
     membership_free(staging.members);
     if (e.code) {
         const struct storage_build_config *build = &self->build;
-        (void)storage_store_remove(build->fs, build->parent, build->index, STAGED_SUFFIX).code;
+        (void)storage_store_remove(build->fs, build->parent, build->index, STAGED_SUFFIX);
         if (!**ret_reason)
             *ret_reason = err_text(e);
     }

@@ -43,11 +43,11 @@ struct staged_store {
 /* The file may be anything. *ret_reason, in the arena, is for people.
  * Fails: ERR_CORRUPT what is in the file is no store of etcd, or of a later index; ERR_DISK_FULL;
  * ERR_CANCELED; ERR_IO; ERR_AGAIN as index_lag_replay. Nothing is left then. */
-MUST err staged_store_make(const struct staged_store *self, struct bytes file, struct arena *arena,
-                           const char **ret_reason);
+err staged_store_make(const struct staged_store *self, struct bytes file, struct arena *arena,
+                      const char **ret_reason);
 
 /* One step of that, which the preflight takes in memory: applies what etcd's file lacks of the log,
  * after v2_store_index and up to build.index. After each `batch` entries it publishes the state,
  * and `trim` frees what they have replaced. Fails: as index_lag_replay, and as `trim`. */
-MUST err staged_store_replay(const struct staged_store *what, struct state *state, unsigned batch,
-                             err (*trim)(void *ctx), void *ctx);
+err staged_store_replay(const struct staged_store *what, struct state *state, unsigned batch,
+                        err (*trim)(void *ctx), void *ctx);

@@ -8,7 +8,6 @@
 /* Fails: any; *ret_reason (the boot's arena) is for people, in etcd's words where etcd has some.
  * After ERR_AGAIN, pause and try with a new boot. boot_done is to be called whatever the outcome.
  */
-MUST err startup_open(struct boot *self, const struct startup_config *config,
-                      const char **ret_reason);
+err startup_open(struct boot *self, const struct startup_config *config, const char **ret_reason);
 /* Whether a member or a tool uses the write-ahead log in this directory. */
 bool startup_log_is_locked(const struct io_fs *fs, const char *log_dir);

@@ -3,7 +3,7 @@
 #include "config/config.h"
 #include "credentials/password.h"
 
-_Static_assert(STATE_SALT_BYTES == PASSWORD_SALT_BYTES, "the state supplies bcrypt's salt");
+static_assert(STATE_SALT_BYTES == PASSWORD_SALT_BYTES, "the state supplies bcrypt's salt");
 
 /* etcd 3.4 takes a password of any length, and uses its beginning. */
 struct bytes store_settings_hash_password(struct bytes password, unsigned cost,

@@ -10,8 +10,8 @@
 
 /* Completes config with the IDs, the log and the state of boot. The replica takes the state.
  * Fails: as replica_new. */
-MUST err assembly_make_replica(struct boot *boot, const struct replica_config *config,
-                               struct replica **ret_replica);
+err assembly_make_replica(struct boot *boot, const struct replica_config *config,
+                          struct replica **ret_replica);
 /* Has no loop, fronts or callbacks yet. It borrows from boot and settings. */
 struct core_config assembly_core_config(struct boot *boot, const struct life_settings *settings,
                                         const struct io_fs *fs, struct replica *replica);

@@ -15,8 +15,8 @@ struct auth_settings {
 };
 
 /* Reads the key files. Fails: ERR_SYNTAX, with *ret_reason (in the arena) for the operator. */
-MUST err auth_settings_open(struct auth_settings *self, const struct config *config,
-                            struct arena *arena, const char **ret_reason);
+err auth_settings_open(struct auth_settings *self, const struct config *config, struct arena *arena,
+                       const char **ret_reason);
 /* After the fronts are closed and the workers have ended, while the loops still exist. */
 void auth_settings_close(struct auth_settings *self);
 

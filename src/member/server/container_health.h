@@ -41,4 +41,4 @@ void container_health_serves(struct container_health *self);
 
 /* Asks the member or proxy of the caller's container. Blocks for half a minute at most.
  * Fails: ERR_NOT_FOUND there is none; ERR_AGAIN it has not started; ERR_TIMEOUT it is silent. */
-MUST err container_health_ask(void);
+err container_health_ask(void);

@@ -36,7 +36,7 @@
 /* A question's number is the check's number, followed by this many bits for the member's
  * position. */
 #define NUMBER_BITS 8
-_Static_assert(MEMBERS_MAX <= 1 << NUMBER_BITS, "a place fits");
+static_assert(MEMBERS_MAX <= 1 << NUMBER_BITS, "a place fits");
 
 /* Whether a member has reached other revisions than ours with the same entries. */
 enum drift { DRIFT_NONE, DRIFT_BELOW, DRIFT_ABOVE };

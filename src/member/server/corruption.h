@@ -68,6 +68,6 @@ void corruption_view_changed(struct corruption *self);
 /* The check before anything is served. Runs the loop until every other member has answered or
  * failed to. Fails: ERR_CORRUPT if more of the comparable members differ from this one than agree
  * with it; ERR_LIMIT. */
-MUST err corruption_check_first(struct corruption *self);
+err corruption_check_first(struct corruption *self);
 /* From here on checks are made when their time comes. */
 void corruption_start(struct corruption *self);

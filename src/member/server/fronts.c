@@ -16,7 +16,7 @@
 #define READERS 8
 /* A container gets more than FRONTS_FEW fronts only if it has this much for each. */
 #define FRONT_MEMORY_BYTES (UINT64_C(128) << 20)
-_Static_assert(FRONTS_MAX <= METRIC_LANES, "each front counts in a lane of its own");
+static_assert(FRONTS_MAX <= METRIC_LANES, "each front counts in a lane of its own");
 
 static unsigned threads_max(uint64_t memory_bytes)
 {

@@ -51,9 +51,9 @@ struct fronts_config {
 /* Chooses how many there will be, where, and how much memory their clients get. */
 void fronts_init(struct fronts *self, const struct config *config);
 /* Fails: ERR_LIMIT. */
-MUST err fronts_open(struct fronts *self, const struct fronts_config *config);
+err fronts_open(struct fronts *self, const struct fronts_config *config);
 /* Starts the threads. Fails: ERR_LIMIT. */
-MUST err fronts_start(struct fronts *self);
+err fronts_start(struct fronts *self);
 /* Hands a socket to the front with the fewest connections. */
 void fronts_accept(struct fronts *self, int fd, struct tls_session *session, enum front_kind kind);
 void fronts_wake(struct fronts *self);
@@ -65,7 +65,7 @@ bool fronts_are_drained(const struct fronts *self);
 
 void fronts_leave_store(struct fronts *self);
 /* `store` is as in fronts_config. Fails: ERR_LIMIT. */
-MUST err fronts_enter_store(struct fronts *self, const struct front_store *store);
+err fronts_enter_store(struct fronts *self, const struct front_store *store);
 
 void fronts_stop(struct fronts *self);
 void fronts_close(struct fronts *self);

@@ -3,7 +3,6 @@
  * core, and the hash still ends under steady writes. Thread: one at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/param.h>
 

@@ -67,10 +67,10 @@ struct life {
 };
 
 /* Fails: ERR_LIMIT. */
-MUST err life_new(const struct life_config *config, struct life **ret_life);
+err life_new(const struct life_config *config, struct life **ret_life);
 /* Once self->boot is open: makes replica and peers, and starts the threads of log and store.
  * Fails: any; *ret_reason is for people. */
-MUST err life_assemble(struct life *self, const char **ret_reason);
+err life_assemble(struct life *self, const char **ret_reason);
 /* From here on the core runs passes. `fronts` is borrowed. */
 void life_start(struct life *self, struct front_inbox *const *fronts);
 /* Ends the passes, and waits until log and store have finished their writes. NULL is legal. */

@@ -22,6 +22,6 @@ struct life_settings {
 
 /* Fails: as config_compaction; *ret_reason lives in self. life_settings_done is to be called
  * whatever the outcome. */
-MUST err life_settings_init(struct life_settings *self, const struct config *config,
-                            const char **ret_reason);
+err life_settings_init(struct life_settings *self, const struct config *config,
+                       const char **ret_reason);
 void life_settings_done(struct life_settings *self);

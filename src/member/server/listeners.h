@@ -54,24 +54,21 @@ struct listeners {
 
 /* Takes one for each URL whose address has none yet (localhost and 127.0.0.1 are one).
  * Fails: with *ret_reason in Go's words. */
-MUST err listeners_add(struct listeners *self, const struct url_list *urls,
-                       const struct listen_how *how, const char **ret_reason);
+err listeners_add(struct listeners *self, const struct url_list *urls, const struct listen_how *how,
+                  const char **ret_reason);
 /* The same for a member's ports of one kind. It adds to `how` what follows from the settings. */
-MUST err listeners_add_member(struct listeners *self, const struct config *config,
-                              enum member_port kind, struct listen_how how,
-                              const char **ret_reason);
+err listeners_add_member(struct listeners *self, const struct config *config, enum member_port kind,
+                         struct listen_how how, const char **ret_reason);
 /* Each side that has https URLs needs its monitor.
  * Fails: as io_listener_start and tls_acceptor_new, with *ret_reason. */
-MUST err listeners_start(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
-                         const char **ret_reason);
+err listeners_start(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
+                    const char **ret_reason);
 /* The same for one side, ahead of the others. */
-MUST err listeners_start_side(struct listeners *self, enum tls_side side,
-                              struct tls_monitor *const monitors[TLS_SIDES],
-                              const char **ret_reason);
+err listeners_start_side(struct listeners *self, enum tls_side side,
+                         struct tls_monitor *const monitors[TLS_SIDES], const char **ret_reason);
 /* The same for the addresses that serve only metrics and health. */
-MUST err listeners_start_metrics(struct listeners *self,
-                                 struct tls_monitor *const monitors[TLS_SIDES],
-                                 const char **ret_reason);
+err listeners_start_metrics(struct listeners *self, struct tls_monitor *const monitors[TLS_SIDES],
+                            const char **ret_reason);
 /* Logs etcd's lines for each client port. Test frameworks wait for them, and read the address. */
 void listeners_log_ready(const struct listeners *self);
 /* Lets the process have as many descriptors as it may: the soft limit of 1,024 that shells and

@@ -63,7 +63,7 @@ static const char *retention_text(const struct config *config, struct arena *are
     int64_t period_ns = 0, revisions = 0;
     const char *unused;
     char text[DURATION_TEXT_MAX];
-    (void)config_compaction(config, arena, &period_ns, &revisions, &unused).code;
+    (void)config_compaction(config, arena, &period_ns, &revisions, &unused);
     if (!period_ns)
         return revisions ? arena_printf(arena, "%" PRId64 " revisions", revisions) : "0";
     (void)duration_text(period_ns, text);
@@ -174,7 +174,7 @@ Doctorpb__Chart *member_chart_new_brief(const struct config *config, const struc
     Doctorpb__Chart *self = CHART_NEW(arena, Chart, chart);
     int64_t period_ns = 0, revisions = 0;
     const char *unused;
-    (void)config_compaction(config, arena, &period_ns, &revisions, &unused).code;
+    (void)config_compaction(config, arena, &period_ns, &revisions, &unused);
     self->has_endless_retention = period_ns >= ENDLESS_PERIOD_NS || revisions >= ENDLESS_REVISIONS;
     self->name = chart_text(arena, config->name);
     self->quota_bytes = config_quota_bytes(config) < 0 ? -1 : config_quota_bytes(config);

@@ -17,7 +17,7 @@
 #define START_TRIES    5
 #define START_PAUSE_NS 50000000
 
-static _Thread_local bool is_starting;
+static thread_local bool is_starting;
 
 void member_files_set_starting(bool starting)
 {

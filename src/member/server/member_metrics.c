@@ -276,7 +276,7 @@ static struct alarm_gauge {
     struct metric metric;
     struct alarm alarm;
     char *label;
-} * alarm_gauges[2 * MEMBERS_MAX];
+} *alarm_gauges[2 * MEMBERS_MAX];
 static unsigned alarm_gauge_count;
 
 static struct alarm_gauge *alarm_gauge_of(const struct alarm *alarm)

@@ -25,8 +25,7 @@ struct member_tls {
 };
 
 /* Fails: ERR_USAGE, ERR_LIMIT; *ret_reason lives in self. */
-MUST err member_tls_open(struct member_tls *self, const struct config *config,
-                         const char **ret_reason);
+err member_tls_open(struct member_tls *self, const struct config *config, const char **ret_reason);
 /* Logs each idle guard as an error, and sets their metric. */
 void member_tls_report_idle_guards(const struct member_tls *self);
 /* "ADDRESS: REASON" if a handshake with a peer has just failed; otherwise NULL. */

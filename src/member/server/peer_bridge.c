@@ -63,7 +63,7 @@ static void record_rollback(const struct peer_bridge *self, uint64_t ahead)
 
 static void end_as_lone_founder(const struct peer_bridge *self, uint64_t caller, struct bytes urls)
 {
-    (void)self->lost_entries(self->ctx, VERDICT_LOST_CLUSTER, urls).code; /* it exits anyway */
+    (void)self->lost_entries(self->ctx, VERDICT_LOST_CLUSTER, urls); /* it exits anyway */
     char what[1024];
     (void)snprintf(
         what, sizeof(what),

@@ -52,7 +52,7 @@ struct peer_bridge_config {
 };
 
 /* Fails: as peers_new. peer_bridge_close is to be called whatever the outcome. */
-MUST err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *config);
+err peer_bridge_open(struct peer_bridge *self, const struct peer_bridge_config *config);
 /* Closes all connections and aborts snapshots in transit, so that the workers can be joined. */
 void peer_bridge_disconnect(struct peer_bridge *self);
 /* After the bulk workers have ended and their jobs have come back. */

@@ -79,7 +79,7 @@ uint64_t repair_disk_need(const struct replica_view *view)
 bool repair_lacks_room(const struct io_fs *fs, const char *path, uint64_t bytes)
 {
     uint64_t room_bytes = UINT64_MAX;
-    (void)io_dir_free_room(fs, path, &room_bytes).code;
+    (void)io_dir_free_room(fs, path, &room_bytes);
     return room_bytes < bytes;
 }
 
@@ -246,7 +246,7 @@ void repair_note_log_reads(struct repair *self)
     if (!read.what || self->log_state != LOG_INTACT)
         return;
     struct revlog_fault fault = {.offset = read.offset};
-    _Static_assert(sizeof(fault.file) >= WAL_NAME_BYTES, "the name fits");
+    static_assert(sizeof(fault.file) >= WAL_NAME_BYTES, "the name fits");
     wal_name_format(read.segment, fault.file);
     note_log_damage(self, &fault);
 }
@@ -264,7 +264,7 @@ static void note_log_slice(struct repair *self, const struct revlog_fault *fault
 void repair_note_slice(struct repair *self, const struct io_scrub_report *report, bool is_of_log)
 {
     struct revlog_fault fault = {.offset = report->offset};
-    _Static_assert(sizeof(fault.file) == sizeof(report->file), "the name fits");
+    static_assert(sizeof(fault.file) == sizeof(report->file), "the name fits");
     memcpy(fault.file, report->file, sizeof(fault.file));
     if (is_of_log) {
         note_log_slice(self, &fault, !report->slices_left);

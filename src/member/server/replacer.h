@@ -48,10 +48,10 @@ void replacer_done(struct replacer *self);
 /* After startup_open has failed with ERR_AGAIN: tells the log and the service manager. */
 void replacer_say_waiting(struct replacer *self, const char *reason, const char *cause);
 /* Serves the lobby until the next try is due. Fails: if the peer port cannot be listened on. */
-MUST err replacer_pause(struct replacer *self, const char **ret_reason);
+err replacer_pause(struct replacer *self, const char **ret_reason);
 /* Waits until the log's lock is free, as a successor must in a rolling update of a Deployment.
  * Fails: ERR_LOCKED, a minute after the first call. */
-MUST err replacer_await_lock(struct replacer *self, const char *log_dir, const char *cause);
+err replacer_await_lock(struct replacer *self, const char *log_dir, const char *cause);
 /* The start has succeeded: the peer port is the member's from here on. */
 void replacer_opened(struct replacer *self);
 void replacer_view_changed(struct replacer *self);
@@ -61,5 +61,5 @@ void replacer_view_changed(struct replacer *self);
 void replacer_log_damaged(struct replacer *self);
 /* Records VERDICT_ROLLED_BACK or VERDICT_LOST_CLUSTER for later starts. After the second, the
  * process may restart to be replaced. Fails: as replacement_doubt. */
-MUST err replacer_record(struct replacer *self, enum replica_verdict verdict,
-                         struct bytes caller_urls, bool may_restart);
+err replacer_record(struct replacer *self, enum replica_verdict verdict, struct bytes caller_urls,
+                    bool may_restart);

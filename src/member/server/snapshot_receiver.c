@@ -88,7 +88,7 @@ static void file_drop(struct incoming *self)
     storage_build_free(TAKE(self->fed));
     if (self->file.file < 0)
         return;
-    (void)io_unlink(fs, IO_CWD, self->path).code; /* else the next start does */
+    (void)io_unlink(fs, IO_CWD, self->path); /* else the next start does */
     io_bulk_give_back(fs, self->file.file);
     self->file.file = -1;
 }
@@ -217,7 +217,7 @@ static void drop_work(struct io_job *job)
 {
     struct incoming *self = LIST_ENTRY(job, struct incoming, job);
     const struct storage_build_config *build = &self->build;
-    (void)storage_store_remove(build->fs, build->parent, build->index, STAGED_SUFFIX).code;
+    (void)storage_store_remove(build->fs, build->parent, build->index, STAGED_SUFFIX);
 }
 
 static void stage_done(struct io_job *job)
@@ -270,7 +270,7 @@ static err write_begin(struct incoming *self, struct bytes *piece)
 {
     bool is_stream = snapshot_stream_begins(*piece, &self->build.expected_bytes);
     uint64_t free_bytes = 0;
-    (void)io_dir_free_room(self->build.fs, self->build.parent, &free_bytes).code;
+    (void)io_dir_free_room(self->build.fs, self->build.parent, &free_bytes);
     self->slack_mib = (int64_t)(free_bytes >> 20) - (int64_t)(self->build.expected_bytes >> 20);
     if (self->slack_mib < self->slack_mib_min)
         return ERR_DISK_FULL;

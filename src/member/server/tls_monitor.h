@@ -22,8 +22,8 @@ struct tls_monitor_config {
 struct tls_monitor;
 
 /* Fails: ERR_USAGE, ERR_LIMIT (no thread); both fill *ret_refusal. */
-MUST err tls_monitor_new(const struct tls_monitor_config *config, struct tls_monitor **ret_monitor,
-                         struct tls_refusal *ret_refusal);
+err tls_monitor_new(const struct tls_monitor_config *config, struct tls_monitor **ret_monitor,
+                    struct tls_refusal *ret_refusal);
 /* All connections of the context must be closed. NULL is legal. */
 void tls_monitor_free(struct tls_monitor *self);
 /* NULL if self is NULL. */

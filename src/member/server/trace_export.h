@@ -9,7 +9,7 @@
 struct trace_export;
 
 /* Fails: ERR_SYNTAX for a bad address; ERR_LIMIT. */
-MUST err trace_export_new(const struct config *config, struct trace_export **ret_export);
+err trace_export_new(const struct config *config, struct trace_export **ret_export);
 /* All spans have ended. Sends what is left for 200 ms at most. NULL is legal. */
 void trace_export_free(struct trace_export *self);
 /* NULL if self is NULL. */

@@ -27,7 +27,7 @@ struct environment_line {
 
 /* Reads a file of settings, which may be a pipe.
  * Fails: errors of files; ERR_LIMIT if it has 1 MiB or more. */
-MUST err environment_file_read(const char *path, struct arena *arena, struct bytes *ret_text);
+err environment_file_read(const char *path, struct arena *arena, struct bytes *ret_text);
 /* False if the text holds a NUL, as UTF-16 does. systemd refuses such a file. */
 bool environment_file_is_text(struct bytes text);
 /* The first line, or NULL. */

@@ -18,4 +18,4 @@ const struct service_process *service_process_find(struct arena *arena);
 /* Gives the caller that process's mounts, network, working directory, user and groups, and its
  * right to bind low ports. The caller must have only one thread.
  * Fails: errors of system calls; the caller may then have changed in part, and should exit. */
-MUST err service_process_enter(const struct service_process *self, struct arena *arena);
+err service_process_enter(const struct service_process *self, struct arena *arena);

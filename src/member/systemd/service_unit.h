@@ -21,9 +21,9 @@ struct service_words {
 };
 
 /* Fails: ERR_LIMIT. */
-MUST err service_words_add(struct service_words *self, char *word);
+err service_words_add(struct service_words *self, char *word);
 /* Adds the words of a text, without their quotes and escapes. Fails: ERR_LIMIT. */
-MUST err service_words_split(struct service_words *self, const char *text, struct arena *arena);
+err service_words_split(struct service_words *self, const char *text, struct arena *arena);
 
 /* Specifiers such as %H are replaced. Variables are not. */
 struct service_unit {
@@ -40,9 +40,9 @@ struct service_unit {
 };
 
 /* Applies one file to a unit that began as zeros. Fails: ERR_LIMIT. */
-MUST err service_unit_parse(struct service_unit *self, struct bytes text, struct arena *arena);
+err service_unit_parse(struct service_unit *self, struct bytes text, struct arena *arena);
 /* Applies this host's unit and its drop-ins. If `packaged` is not NULL, that file stands in for the
  * unit in /lib or /usr/lib.
  * Fails: ERR_NOT_FOUND if there is no unit; ERR_LIMIT and errors of files, with *ret_path. */
-MUST err service_unit_load(struct service_unit *self, const char *packaged, struct arena *arena,
-                           const char **ret_path);
+err service_unit_load(struct service_unit *self, const char *packaged, struct arena *arena,
+                      const char **ret_path);

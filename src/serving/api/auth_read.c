@@ -116,7 +116,7 @@ static void listing_release(struct request *request)
 static err put_names(struct listing *self, const struct mvcc_view *view, unsigned budget)
 {
     struct buf *out = &self->names;
-    _Static_assert(USER_LIST_FIELD_USERS == ROLE_LIST_FIELD_ROLES, "one encoding serves both");
+    static_assert(USER_LIST_FIELD_USERS == ROLE_LIST_FIELD_ROLES, "one encoding serves both");
     struct mvcc_bucket_cursor at;
     struct bytes last =
         out->len ? bytes_skip(buf_bytes(out), out->len - self->last_name_bytes) : BYTES_NONE;

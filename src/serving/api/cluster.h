@@ -7,8 +7,8 @@
 
 /* A member to be added: its URLs parsed and sorted, its id made of them. Lives in the arena.
  * Fails: ERR_MEMBER_BAD_URLS. */
-MUST err cluster_new_member(struct arena *arena, char *const *urls, size_t count, bool learner,
-                            struct member **ret_member);
+err cluster_new_member(struct arena *arena, char *const *urls, size_t count, bool learner,
+                       struct member **ret_member);
 /* Asks the core for the change; member's texts are the request's, until its reply. */
 void cluster_member_change(struct request *request, enum member_change_kind kind,
                            const struct member *member, request_reply_fn *on_reply);

@@ -39,11 +39,11 @@ static void serve_version(struct request *request, struct bytes request_body)
 static struct metric pages_under_way = {.name = "promhttp_metric_handler_requests_in_flight",
                                         .help = "Scrapes in progress.",
                                         .kind = METRIC_GAUGE};
-#define PAGES(code)                                                                          \
-    {                                                                                        \
-        .name = "promhttp_metric_handler_requests_total", .help = "Scrapes by HTTP status.", \
-        .kind = METRIC_COUNTER, .labels = "code=\"" code "\""                                \
-    }
+#define PAGES(code)                                    \
+    {.name = "promhttp_metric_handler_requests_total", \
+     .help = "Scrapes by HTTP status.",                \
+     .kind = METRIC_COUNTER,                           \
+     .labels = "code=\"" code "\""}
 static struct metric pages_made = PAGES("200");
 static struct metric pages_failed = PAGES("500");
 static struct metric pages_refused = PAGES("503");

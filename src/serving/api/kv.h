@@ -9,12 +9,12 @@
 
 /* The checks that need no look at the store, in etcd's order.
  * Fail: with the error for the client. */
-MUST err kv_check_range(const Etcdserverpb__RangeRequest *range);
-MUST err kv_check_stream(const Etcdserverpb__RangeRequest *range);
-MUST err kv_check_put(const Etcdserverpb__PutRequest *put);
-MUST err kv_check_delete(const Etcdserverpb__DeleteRangeRequest *del);
+err kv_check_range(const Etcdserverpb__RangeRequest *range);
+err kv_check_stream(const Etcdserverpb__RangeRequest *range);
+err kv_check_put(const Etcdserverpb__PutRequest *put);
+err kv_check_delete(const Etcdserverpb__DeleteRangeRequest *del);
 /* Checks the number of operations, their keys, and that no key is changed twice. */
-MUST err kv_check_txn(const Etcdserverpb__TxnRequest *txn, uint64_t ops_max);
+err kv_check_txn(const Etcdserverpb__TxnRequest *txn, uint64_t ops_max);
 /* Whether a transaction of reads needs no barrier: all its ranges are serializable, and it has a
  * range if it compares anything. */
 bool kv_txn_is_serializable(const Etcdserverpb__TxnRequest *txn);

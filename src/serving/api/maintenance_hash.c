@@ -87,8 +87,11 @@ static bool begin_job(struct request *request)
     struct revlog_slice slice;
     unsigned budget = 1;
     front_slice_begin(request, &slice, &budget);
-    err e = self->is_kv ? mvcc_hash_job_begin(&self->job, view, self->revision, pins, now_ms)
-                        : mvcc_hash_job_begin_all(&self->job, view, pins, now_ms);
+    err e = OK;
+    if (self->is_kv)
+        e = mvcc_hash_job_begin(&self->job, view, self->revision, pins, now_ms);
+    else
+        mvcc_hash_job_begin_all(&self->job, view, pins, now_ms);
     e = revlog_slice_end(&slice, e);
     if (e.code)
         request_fail(request, e);

@@ -103,8 +103,8 @@ struct watch_parts *watch_parts_new(struct request *request, const struct watch_
                                     size_t limit);
 /* Queues the next parts. *ret_waits: the client must read first. *ret_done: all parts are queued.
  * Fails if an event cannot be read. */
-MUST err watch_parts_run(struct watch_parts *self, struct request *request, unsigned *budget,
-                         bool *ret_waits, bool *ret_done);
+err watch_parts_run(struct watch_parts *self, struct request *request, unsigned *budget,
+                    bool *ret_waits, bool *ret_done);
 /* NULL is legal. */
 void watch_parts_free(struct watch_parts *self, struct front *front);
 

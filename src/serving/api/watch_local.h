@@ -24,8 +24,8 @@ struct watch_local_spec {
 typedef bool watch_local_fn(struct request *request, const struct watch_event *event, err why);
 
 /* Fails: as watch_create. */
-MUST err watch_local_start(struct request *request, const struct watch_local_spec *spec,
-                           watch_local_fn *told);
+err watch_local_start(struct request *request, const struct watch_local_spec *spec,
+                      watch_local_fn *told);
 
 /* The same watch for an owner that is not one request, so that many requests can share it. */
 struct watch_follower;
@@ -41,9 +41,9 @@ struct watch_follower_ops {
 
 /* `request` names the follower in reports, and must last until it is freed or renamed.
  * Fails: as watch_create. */
-MUST err watch_follower_new(const struct request *request, const struct watch_local_spec *spec,
-                            const struct watch_follower_ops *ops, void *ctx,
-                            struct watch_follower **ret_follower);
+err watch_follower_new(const struct request *request, const struct watch_local_spec *spec,
+                       const struct watch_follower_ops *ops, void *ctx,
+                       struct watch_follower **ret_follower);
 void watch_follower_free(struct watch_follower *self);
 void watch_follower_rename(struct watch_follower *self, const struct request *request);
 /* Whether it has still to read the history. */

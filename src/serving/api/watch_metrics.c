@@ -16,11 +16,13 @@ static struct metric pending = {.name = "etcd_debugging_mvcc_pending_events_tota
                                 .help = "Events that are being sent to watchers.",
                                 .kind = METRIC_GAUGE};
 
-#define TIMING(name_, help_)                                                                    \
-    {                                                                                           \
-        .name = "etcd_debugging_server_watch_send_loop_" name_ "_seconds", .help = help_,       \
-        .kind = METRIC_HISTOGRAM, .bucket_start = 0.001, .bucket_factor = 2, .bucket_count = 14 \
-    }
+#define TIMING(name_, help_)                                            \
+    {.name = "etcd_debugging_server_watch_send_loop_" name_ "_seconds", \
+     .help = help_,                                                     \
+     .kind = METRIC_HISTOGRAM,                                          \
+     .bucket_start = 0.001,                                             \
+     .bucket_factor = 2,                                                \
+     .bucket_count = 14}
 static struct metric of_events =
     TIMING("watch_stream_duration", "Time that a response with events took.");
 static struct metric per_event =

@@ -118,7 +118,7 @@ struct auth_caller access_waiting_caller(struct request *request, const struct r
 {
     const struct auth_caller *caller = &request->access.caller;
     if (caller->revision == 0) /* it began before authentication was enabled; a failure leaves 0 */
-        (void)identify(request, view).code;
+        (void)identify(request, view);
     /* A user who has been added since is somebody else with the same name. */
     const struct auth_user *user = auth_user_find(&view->auth, caller->name);
     bool replaced =

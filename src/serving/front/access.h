@@ -40,8 +40,8 @@ void access_set_caller(struct request *request, struct auth_caller caller);
 
 /* Identifies the caller and applies the rule. An administrative call needs a current JWT.
  * Fails: ERR_INVALID_AUTH_TOKEN, ERR_AUTH_STATE_INCOMPLETE, or as auth_decide. */
-MUST err access_check(struct request *request, const struct replica_view *view, enum auth_rule rule,
-                      const ProtobufCMessage *message);
+err access_check(struct request *request, const struct replica_view *view, enum auth_rule rule,
+                 const ProtobufCMessage *message);
 /* The caller of a watch or another wait that was permitted earlier. Such a wait outlives its token:
  * only the user's permissions count. */
 struct auth_caller access_waiting_caller(struct request *request, const struct replica_view *view);
@@ -49,7 +49,7 @@ struct auth_caller access_waiting_caller(struct request *request, const struct r
  * be had yet. The client may have a password, too. */
 bool access_login_may_help(const struct request *request, err refused);
 /* Judges request->message again if users or roles have changed. Fails: as access_check. */
-MUST err access_recheck(struct request *request, const struct replica_view *view);
+err access_recheck(struct request *request, const struct replica_view *view);
 /* Ends the request, or refuses the message of a stream, in the way of its method. */
 void access_refuse(struct request *request, const ProtobufCMessage *message, err why);
 /* The usual way, for a method's own `refuse`. */

@@ -422,7 +422,7 @@ static void answer_pin(struct answer *self)
     if (!self->pin.slot)
         request_pin(self->request, oldest, &self->pin);
     else if (self->pin.seq < oldest)
-        (void)mvcc_pin_move(&self->pin, oldest, now_ms).code; /* if broken, the next touch fails */
+        (void)mvcc_pin_move(&self->pin, oldest, now_ms); /* if broken, the next touch fails */
 }
 
 static void count_lists(struct answer *self)

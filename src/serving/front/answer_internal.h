@@ -79,23 +79,22 @@ struct answer {
  * the crowd that caused it goes: measuring has then dropped what copying needs. */
 bool answer_stays_small(struct answer *self, size_t bytes);
 /* Sums up the walk's items. *ret_done false: the budget is used up; call again. */
-MUST err answer_walk_measure(struct answer *self, struct answer_walk *walk,
-                             const struct mvcc_view *view, unsigned *budget, bool *ret_done);
+err answer_walk_measure(struct answer *self, struct answer_walk *walk, const struct mvcc_view *view,
+                        unsigned *budget, bool *ret_done);
 /* Frees what the walk has kept. */
 void answer_walk_forget(struct answer *self, struct answer_walk *walk);
 /* The next item of a part's walk. *ret_found false: the budget is used up. */
-MUST err answer_next_item(struct answer *self, struct answer_part *part,
-                          const struct mvcc_view *view, unsigned *budget,
-                          struct answer_item *ret_item, bool *ret_found);
+err answer_next_item(struct answer *self, struct answer_part *part, const struct mvcc_view *view,
+                     unsigned *budget, struct answer_item *ret_item, bool *ret_found);
 /* Adds followers to the stripped item that was given last, and gives it a copy of their bytes and
  * its own, which the caller frees. */
 void answer_item_extend(struct answer *self, unsigned *budget, struct answer_item *item);
 /* The KeyValue that stands for an item; whole, but for its value where keys alone are shown. */
-MUST err answer_item_blob(struct answer *self, const struct answer_walk *walk,
-                          const struct mvcc_view *view, const struct answer_item *item,
-                          struct bytes *ret_blob);
+err answer_item_blob(struct answer *self, const struct answer_walk *walk,
+                     const struct mvcc_view *view, const struct answer_item *item,
+                     struct bytes *ret_blob);
 /* Before an answer is sent in pieces: checks the values that measuring has left unchecked. */
-MUST err answer_check_start(struct answer *self, const struct mvcc_view *view);
+err answer_check_start(struct answer *self, const struct mvcc_view *view);
 /* Ends the request with an error, which never says that an applied write was refused. */
 void answer_fail(struct answer *self, err e);
 

@@ -34,7 +34,7 @@
 /* Longer keys are sent from the log, so that a client that does not read holds no copies of them.
  */
 #define COPIED_KEY_BYTES_MAX 1024
-_Static_assert(MVCC_RUN_KEY_BYTES_MAX <= COPIED_KEY_BYTES_MAX, "runs are copied");
+static_assert(MVCC_RUN_KEY_BYTES_MAX <= COPIED_KEY_BYTES_MAX, "runs are copied");
 
 /* etcd 3.7 leaves out the lease too. Vitess would then take a held lock for free. */
 struct wire_kv answer_strip(const struct wire_kv *kv)

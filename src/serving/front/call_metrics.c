@@ -88,7 +88,7 @@ static struct metric *requests_new(const char *type, bool succeeded)
 static struct version_requests {
     char version[VERSION_BYTES_MAX + 1];
     struct metric unary, stream;
-} * versions[VERSIONS_MAX];
+} *versions[VERSIONS_MAX];
 static atomic_uint version_count;
 
 static struct metric version_series(const char *type, const char *version)

@@ -49,7 +49,7 @@ err decoding_check(struct request *request, struct bytes input)
         return OK;
     err e = input.len >= MEASURED_BYTES_MIN && is_txn(request) ? check_txn(request, input) : OK;
     if (e.code && audit_log_record_bytes) { /* the record names the caller, if there is one */
-        (void)access_check(request, front_view(request->front), AUTH_RULE_ANYBODY, NULL).code;
+        (void)access_check(request, front_view(request->front), AUTH_RULE_ANYBODY, NULL);
         audit_refusal(request, NULL, e);
     }
     return e;

@@ -103,7 +103,7 @@ struct front_store {
 };
 
 /* Fails: ERR_LIMIT. */
-MUST err front_new(const struct front_config *config, struct front **ret_front);
+err front_new(const struct front_config *config, struct front **ret_front);
 /* Closes all connections, drops all requests and posts the core's replies back to it. The core must
  * take them before it is freed. NULL is legal. */
 void front_close(struct front *self);

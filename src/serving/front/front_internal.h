@@ -42,7 +42,7 @@ bool request_requires_leader(const struct request *self);
 bool admission_has_credit(struct request *request);
 /* Takes credit for the body of an exchange. Fails: ERR_AGAIN if a copy of it waits for `serve`;
  * ERR_REQUEST_TOO_MANY_REQUESTS above bounds.waiting_bodies. */
-MUST err admission_offer_body(struct request *request, struct bytes body, request_input_fn *serve);
+err admission_offer_body(struct request *request, struct bytes body, request_input_fn *serve);
 /* The waiting request whose turn it is, if there is credit for it. Else NULL. */
 struct request *admission_next(struct front *front);
 /* Gives that request its credit. */
@@ -68,7 +68,7 @@ bool request_crowds(const struct request *self);
 void request_count_entry(struct request *self, size_t bytes);
 /* For an exchange. A large body never waits for credit. Fails: ERR_REQUEST_TOO_MANY_REQUESTS above
  * bounds.posted. */
-MUST err request_count_body(struct request *self, size_t bytes);
+err request_count_body(struct request *self, size_t bytes);
 /* Counts the request against another limit. */
 void request_set_credit(struct request *self, enum request_credit credit);
 /* The same, after measuring again how much memory the request holds. */
@@ -134,7 +134,7 @@ enum grpc_status refusal_status(const struct request *request, enum grpc_status 
 /* ── decoding.c ── */
 /* Before a message in protobuf or JSON is decoded. Sets decoded_bytes.
  * Fails: ERR_TOO_MANY_OPS, ERR_REQUEST_TOO_LARGE; ERR_LIMIT as the decoder would. */
-MUST err decoding_check(struct request *request, struct bytes input);
+err decoding_check(struct request *request, struct bytes input);
 /* Prepares the arena, and returns the bounds for the decoder. */
 struct wire_decode_opts decoding_begin(struct request *request);
 

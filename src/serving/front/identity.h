@@ -35,9 +35,9 @@ struct bytes identity_token(struct bytes value);
 bool identity_is_costly(const struct identity *self, struct bytes token);
 /* The caller's name is valid until the next call, or until the guard is left.
  * Fails: ERR_INVALID_AUTH_TOKEN. */
-MUST err identity_of_token(struct identity *self, const struct auth_view *view, struct bytes token,
-                           uint64_t now_ms, struct auth_caller *ret_caller);
+err identity_of_token(struct identity *self, const struct auth_view *view, struct bytes token,
+                      uint64_t now_ms, struct auth_caller *ret_caller);
 /* For administrative calls. A JWT cannot be withdrawn, so only its age shows that its password may
  * have changed. Never at apply, where etcd and our earlier releases do not ask.
  * Fails: ERR_AUTH_OLD_REVISION, at which clients log in again. */
-MUST err identity_check_current(const struct auth_view *view, const struct auth_caller *caller);
+err identity_check_current(const struct auth_view *view, const struct auth_caller *caller);

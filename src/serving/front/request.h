@@ -180,8 +180,8 @@ void request_answer_message(struct request *self, const ProtobufCMessage *messag
 /* Sends one message of a stream. An exchange gets a line of JSON: {"result":…}. */
 void request_send(struct request *self, const struct bytes *parts, unsigned part_count);
 /* Appends an encoded response as the gateway's JSON. Fails: ERR_LIMIT of out. */
-MUST err request_write_json(struct request *self, const struct bytes *parts, unsigned part_count,
-                            struct buf *out);
+err request_write_json(struct request *self, const struct bytes *parts, unsigned part_count,
+                       struct buf *out);
 /* Ends a stream without an error. */
 void request_finish(struct request *self);
 /* False if too much output waits for the client. Once the client has read it, the request's job is
@@ -198,10 +198,10 @@ void request_set_header(struct request *request, Etcdserverpb__ResponseHeader *h
 
 /* The checks that come before every call: learner, client's version, required leader.
  * Fails: with the error for the client. */
-MUST err request_admissible(struct request *self, const struct replica_view *view);
+err request_admissible(struct request *self, const struct replica_view *view);
 /* Moves a request that may stay for ever to CREDIT_RESTS, so that it holds up no others.
  * Idempotent. Fails: ERR_REQUEST_TOO_MANY_REQUESTS above bounds.resting. */
-MUST err request_rest(struct request *self);
+err request_rest(struct request *self);
 /* Overwrites received bytes that hold a password, once nothing reads them any more. */
 void request_wipe_input(const struct request *self, struct bytes input);
 /* True if messages arrive one by one: gRPC, WebSocket, and a POST whose body stays open. */

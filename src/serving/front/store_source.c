@@ -33,7 +33,7 @@ static err produce_from_store(struct store_source *self, struct rpc_slice *outpu
     revlog_slice_begin(&slice, reader, front_view(front)->mvcc->log, &budget,
                        io_loop_now_ms(front->config.loop));
     err e = self->inner.ops->produce(self->inner.ctx, output);
-    (void)revlog_slice_end(&slice, e).code; /* rpc has to see ERR_AGAIN too */
+    (void)revlog_slice_end(&slice, e); /* rpc has to see ERR_AGAIN too */
     front_guard_leave(front);
     return e;
 }

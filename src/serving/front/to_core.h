@@ -31,7 +31,7 @@ uint8_t *front_propose_unasked(struct front *self, uint64_t request_id, size_t l
 void front_read_barrier(struct front *self, struct request *request, request_reply_fn *on_reply);
 /* The outcome of a barrier before a read of keys. Fails: as the barrier; ERR_CORRUPT_CLUSTER if
  * that alarm names this member, whose keys may then lack acknowledged writes. */
-MUST err front_may_read_keys(struct front *self, const struct replica_reply *barrier);
+err front_may_read_keys(struct front *self, const struct replica_reply *barrier);
 void front_member_request(struct front *self, struct request *request,
                           const struct front_member_request *what, request_reply_fn *on_reply);
 void front_ask_lease(struct front *self, struct request *request, enum replica_lease_kind kind,

@@ -73,7 +73,7 @@ struct turn *turns_next(const struct turns *self)
         return LIST_ENTRY(self->by_age.next, struct turn, by_age);
     const struct list *class = self->classes;
     while (list_empty(class))
-        class ++;
+        class++;
     return first_of(LIST_ENTRY(class->next, struct turns_conn, node));
 }
 

@@ -12,18 +12,18 @@
 /* data: this member's view, and the metrics that the page shows.
  *     {"member_id": "8e9e05c52164694d", …, "members": […], "health": {as /v3/coracle/health},
  *      "metrics": [{"name", "labels", "value"} or {"name", "labels", "sum", "count"}]} */
-MUST err status_report_put(struct status_reply *reply);
+err status_report_put(struct status_reply *reply);
 
 /* history?after=MONOTONIC_MS: the samples of the last hour, oldest first. null: nothing happened.
  *     {"columns": ["at_ms", "requests", …], "rows": [[81234, 17.5, …], …]} */
-MUST err status_history_put(struct status_reply *reply);
+err status_history_put(struct status_reply *reply);
 /* For service.open and service.close: the first front takes the samples. */
 void *status_history_open(struct front *front);
 void status_history_close(void *state);
 
 /* events: base/chronicle.h, oldest first. Only root gets the details that are text.
  *     {"events": [{"at_ms", "kind", "level", "message", "details": [{"key", "type", "value"}]}]} */
-MUST err status_events_put(struct status_reply *reply);
+err status_events_put(struct status_reply *reply);
 
 /* keys?prefix=P&from=K: one page of the keys and folders right below a prefix. A folder ends with
  * '/', or is cut: after STATUS_KEY_BYTES_MAX, or below such a prefix after 6,000 bytes. `spans` are
@@ -31,25 +31,25 @@ MUST err status_events_put(struct status_reply *reply);
  *     {"revision", "count", "spans": [{"key", "range_end"}], "has_more_spans",
  *      "rows": [{"key", "count", "cut"} or {"key", "bytes", "version", "revision", "lease"}],
  *      "next": K} */
-MUST err status_keys_put(struct status_reply *reply);
+err status_keys_put(struct status_reply *reply);
 
 /* versions?key=K&revision=R: one page of a key's changes at or below R, newest first. R is 0, or an
  * earlier page's `next`.
  *     {"compact_revision", "versions": [{"revision", "change"}], "next": R} */
-MUST err status_versions_put(struct status_reply *reply);
+err status_versions_put(struct status_reply *reply);
 
 /* leases?from=ID: one page of the leases whose keys the caller may all read.
  *     {"leases": [{"id", "count", "keys": [{"key", "cut"}]}], "next": ID} */
-MUST err status_leases_put(struct status_reply *reply);
+err status_leases_put(struct status_reply *reply);
 
 /* lease?id=ID&from=N: one page of a lease's keys, after the first N.
  *     {"exists", "id", "count", "keys": [{"key", "cut"}]} */
-MUST err status_lease_put(struct status_reply *reply);
+err status_lease_put(struct status_reply *reply);
 
 /* locks?prefix=P&from=C: one page of the locks and elections whose names begin with P. The first of
  * a queue holds the lock. The queue is empty if it is too long to sort.
  *     {"locks": [{"name", "count", "queue": [{"key", "cut", "lease", "revision"}]}], "next": C} */
-MUST err status_locks_put(struct status_reply *reply);
+err status_locks_put(struct status_reply *reply);
 
 /* lock?folder=NAME/&from=N: one lock as above, with one page of its queue, after the first N. */
-MUST err status_lock_put(struct status_reply *reply);
+err status_lock_put(struct status_reply *reply);

@@ -5,6 +5,6 @@
 #include "front/request.h"
 
 /* Empty if the parameter is absent. Fails: ERR_SYNTAX. */
-MUST err status_query_bytes(struct request *request, const char *name, struct bytes *ret_bytes);
+err status_query_bytes(struct request *request, const char *name, struct bytes *ret_bytes);
 /* Decimal; 0 if the parameter is absent. Fails: ERR_SYNTAX. */
-MUST err status_query_number(struct request *request, const char *name, uint64_t *ret_number);
+err status_query_number(struct request *request, const char *name, uint64_t *ret_number);

@@ -38,12 +38,12 @@ bool status_reply_is_root(const struct status_reply *self);
 
 /* Each appends `before` as it is, and then a JSON string: of the text, or of the bytes in base64.
  */
-MUST err status_put_text(struct buf *out, const char *before, struct bytes text);
-MUST err status_put_bytes(struct buf *out, const char *before, struct bytes bytes);
+err status_put_text(struct buf *out, const char *before, struct bytes text);
+err status_put_bytes(struct buf *out, const char *before, struct bytes bytes);
 /* Appends `before`, and the members "key" and "cut" of an object. */
-MUST err status_put_key(struct buf *out, const char *before, struct bytes key);
+err status_put_key(struct buf *out, const char *before, struct bytes key);
 /* Appends a comma, unless a list or an object has just been opened. */
-MUST err status_put_comma(struct buf *out);
+err status_put_comma(struct buf *out);
 
 static inline const char *status_truth(bool value)
 {

@@ -175,10 +175,7 @@ static void serve_login(struct request *request, struct bytes body)
     pages_refuse_method(request, "POST");
 }
 
-#define STATUS_PAGE(...)                  \
-    {                                     \
-        .for_browsers = true, __VA_ARGS__ \
-    }
+#define STATUS_PAGE(...) {.for_browsers = true, __VA_ARGS__}
 static const struct page pages[] = {
     STATUS_PAGE(.path = "/status", .serve = serve_redirect, .allow = "GET", .rule = AUTH_RULE_OPEN),
     STATUS_PAGE(.path = "/status/", .serve = serve_index, .allow = "GET", .rule = AUTH_RULE_OPEN),

@@ -346,7 +346,7 @@ static void serve_accounts(struct request *request, struct bytes body)
     struct auth_call *self = call_new(request);
     self->kind = bytes_has_prefix(request->path, users) ? V2_USER : V2_ROLE;
     /* An invalid body is reported after the guard, to a caller who may know. */
-    (void)v2_account_parse(self->kind, body, &request->arena, &self->asked).code;
+    (void)v2_account_parse(self->kind, body, &request->arena, &self->asked);
     request_wipe_input(request, body);
 
     const struct v2_asked asked = {.path = bytes_skip(request->path, users.len)};

@@ -9,5 +9,5 @@
 /* A revision from `from` on, before which no node at or above the path has changed; if recursive,
  * none below it either. It is at most the view's next one, or else `from`.
  * Fails: ERR_LIMIT for a large directory; as the view's reads. */
-MUST err v2_first_change(const struct mvcc_view *view, struct bytes path, bool recursive,
-                         int64_t from, struct arena *arena, int64_t *ret_revision);
+err v2_first_change(const struct mvcc_view *view, struct bytes path, bool recursive, int64_t from,
+                    struct arena *arena, int64_t *ret_revision);

@@ -26,7 +26,6 @@ struct v2_number {
     int64_t value, revision;
 };
 /* Fails: ERR_CORRUPT. */
-MUST err v2_number_read(const struct mvcc_view *view, struct bytes key,
-                        struct v2_number *ret_number);
+err v2_number_read(const struct mvcc_view *view, struct bytes key, struct v2_number *ret_number);
 /* The index of the newest change; 0 if it cannot be read. */
 int64_t v2_index_of(const struct replica_view *view);

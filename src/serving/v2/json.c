@@ -9,6 +9,7 @@
 #include "wire/numbers.h"
 #include "wire/splice.h"
 
+#include <stdckdint.h>
 #include <time.h>
 
 /* ── Events as they are stored ──────────────────────────────────────────────────────────────── */
@@ -123,7 +124,7 @@ err v2_put_number(struct buf *out, const char *name, int64_t number)
 static int64_t seconds_left(int64_t expiration_ns, int64_t now_ns)
 {
     int64_t left_ns;
-    if (__builtin_sub_overflow(expiration_ns, now_ns, &left_ns))
+    if (ckd_sub(&left_ns, expiration_ns, now_ns))
         left_ns = INT64_MIN;
     return left_ns / NS_PER_S + (left_ns % NS_PER_S > 0);
 }

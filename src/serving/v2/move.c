@@ -19,8 +19,8 @@
 #define EQUAL       ETCDSERVERPB__COMPARE__COMPARE_RESULT__EQUAL
 #define GREATER     ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER
 
-_Static_assert(V2_MOVE_NODES_MAX + 2 <= V2_TXN_ITEMS_MAX,
-               "a step also puts the move's key and the base");
+static_assert(V2_MOVE_NODES_MAX + 2 <= V2_TXN_ITEMS_MAX,
+              "a step also puts the move's key and the base");
 
 /* ── Where the move stands ──────────────────────────────────────────────────────────────────── */
 

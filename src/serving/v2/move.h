@@ -28,8 +28,8 @@ const struct v2_move_step *v2_move_plan(const struct mvcc_view *view, int64_t no
 
 /* No node that a POST has made, here or in etcd, has a greater number as its name.
  * Fails: ERR_CORRUPT. */
-MUST err v2_move_last_name(const struct mvcc_view *view, uint64_t *ret_name);
+err v2_move_last_name(const struct mvcc_view *view, uint64_t *ret_name);
 
 /* For an export: copies the nodes of our v2 API, as last published, into the tree. *ret_copied:
  * there were some. Fails: ERR_CORRUPT. */
-MUST err v2_move_back(struct mvcc_store *store, bool *ret_copied);
+err v2_move_back(struct mvcc_store *store, bool *ret_copied);

@@ -42,5 +42,5 @@ struct v2_refusal v2_refusal_at_root(enum v2_action action);
  * gone. Nobody is told: to the API it went with the directory. full: as above. */
 struct bytes v2_plan_leftovers(struct arena *arena, struct bytes dir, bool full);
 /* Fails: ERR_CORRUPT, ERR_SYNTAX (a key below the prefix is no node), ERR_LIMIT (too deep). */
-MUST err v2_plan(const struct mvcc_view *view, struct arena *arena,
-                 const struct v2_plan_input *input, struct v2_plan *ret_plan);
+err v2_plan(const struct mvcc_view *view, struct arena *arena, const struct v2_plan_input *input,
+            struct v2_plan *ret_plan);

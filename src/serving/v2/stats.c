@@ -12,11 +12,11 @@
 #include <time.h>
 
 /* Updated by any front's thread. */
-#define COUNTER(name_, help_, labels_)                                                \
-    {                                                                                 \
-        .name = "etcd_debugging_store_" name_, .help = help_, .kind = METRIC_COUNTER, \
-        .labels = labels_                                                             \
-    }
+#define COUNTER(name_, help_, labels_)      \
+    {.name = "etcd_debugging_store_" name_, \
+     .help = help_,                         \
+     .kind = METRIC_COUNTER,                \
+     .labels = labels_}
 #define ACTION(which, does, action)                                                 \
     [V2_##which##_SUCCESS] =                                                        \
         COUNTER(does "_total", "Successful v2 requests.", "action=\"" action "\""), \

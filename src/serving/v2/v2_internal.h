@@ -94,9 +94,9 @@ bool v2_path_of(struct arena *arena, struct bytes key, struct bytes *ret_path);
 /* Bytes of a stored node; modified is left out, and is the change's. Lie in the arena. */
 struct bytes v2_node_encode(struct arena *arena, const struct v2_node *node);
 /* value is lent out of the bytes. Fails: ERR_SYNTAX. */
-MUST err v2_node_decode(struct bytes stored, struct v2_node *ret_node);
+err v2_node_decode(struct bytes stored, struct v2_node *ret_node);
 /* The node whose stored KeyValue this is; base as in home.h. Fails: ERR_SYNTAX, ERR_CORRUPT. */
-MUST err v2_node_of_kv(struct bytes kv, int64_t base, struct v2_node *ret_node);
+err v2_node_of_kv(struct bytes kv, int64_t base, struct v2_node *ret_node);
 struct v2_node v2_node_of_tree(const struct v2_tree_node *node);
 /* The cause of V2_COMPARE_FAILED, in the arena. NULL: value and index are what the request wants.
  */
@@ -121,8 +121,8 @@ struct v2_place {
     struct v2_node node; /* where present == count > 0; value lies in the arena */
 };
 /* Fails: ERR_CORRUPT; ERR_LIMIT (too deep). */
-MUST err v2_find(const struct mvcc_view *view, struct arena *arena, struct bytes path,
-                 struct v2_place *ret_place);
+err v2_find(const struct mvcc_view *view, struct arena *arena, struct bytes path,
+            struct v2_place *ret_place);
 /* The error of a path that must be there: OK where it is. */
 struct v2_refusal v2_place_missing(struct arena *arena, const struct v2_place *place);
 
@@ -140,18 +140,18 @@ struct v2_event {
 /* The bytes under the key of "/"; the index is the change's revision. Lie in the arena. */
 struct bytes v2_event_encode(struct arena *arena, const struct v2_event *event);
 /* Bytes are lent. Fails: ERR_SYNTAX. */
-MUST err v2_event_decode(struct bytes stored, int64_t index, struct v2_event *ret_event);
+err v2_event_decode(struct bytes stored, int64_t index, struct v2_event *ret_event);
 
 /* {"action":…,"node":{…},"prevNode":{…}} and a newline. */
-MUST err v2_put_event(struct buf *out, const struct v2_event *event, int64_t now_ns);
+err v2_put_event(struct buf *out, const struct v2_event *event, int64_t now_ns);
 /* {"action":…} alone. */
-MUST err v2_put_action(struct buf *out, enum v2_action action);
+err v2_put_action(struct buf *out, enum v2_action action);
 /* A field of the object that is open. The name needs no escapes. */
-MUST err v2_put_number(struct buf *out, const char *name, int64_t number);
+err v2_put_number(struct buf *out, const char *name, int64_t number);
 /* The fields of a node but for the closing brace and the nodes in it; key "" is left out. */
-MUST err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,
-                           bool with_value, int64_t now_ns);
-MUST err v2_put_node_end(struct buf *out, const struct v2_node *node);
+err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,
+                      bool with_value, int64_t now_ns);
+err v2_put_node_end(struct buf *out, const struct v2_node *node);
 
 /* Head of an answer of /v2/keys. */
 void v2_answer_begin(struct request *request, unsigned status, int64_t index, uint64_t length);

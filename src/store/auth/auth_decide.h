@@ -61,19 +61,19 @@ enum auth_rule {
 /* While authentication is disabled, only a fenced caller is ever refused.
  * Fails: ERR_USER_EMPTY (nobody is identified), ERR_AUTH_OLD_REVISION, ERR_PERMISSION_DENIED,
  * ERR_USER_NOT_FOUND (only where root is needed). */
-MUST err auth_decide(const struct auth_view *view, const struct auth_caller *caller,
-                     enum auth_rule rule, const ProtobufCMessage *message);
+err auth_decide(const struct auth_view *view, const struct auth_caller *caller, enum auth_rule rule,
+                const ProtobufCMessage *message);
 
 /* Two parts of that decision, for answers that outlast their request's message: whether the caller
  * may read a range (an open watch), and all keys of a lease (a list of leases). */
-MUST err auth_decide_read(const struct auth_view *view, const struct auth_caller *caller,
-                          const struct mvcc_span *span);
-MUST err auth_decide_read_lease(const struct auth_view *view, const struct auth_caller *caller,
-                                int64_t lease_id);
+err auth_decide_read(const struct auth_view *view, const struct auth_caller *caller,
+                     const struct mvcc_span *span);
+err auth_decide_read_lease(const struct auth_view *view, const struct auth_caller *caller,
+                           int64_t lease_id);
 
 /* For a list that leaves out what the caller may not read: the first span of keys at or after
  * `from` that the caller may read. Another may begin right at its end. Its bytes are lent by the
  * view and by `from`.
  * Fails: ERR_NOT_FOUND if there is none, or as auth_decide. */
-MUST err auth_decide_next_readable(const struct auth_view *view, const struct auth_caller *caller,
-                                   struct bytes from, struct mvcc_span *ret_span);
+err auth_decide_next_readable(const struct auth_view *view, const struct auth_caller *caller,
+                              struct bytes from, struct mvcc_span *ret_span);

@@ -35,8 +35,8 @@ bool auth_tokens_sweep(struct auth_tokens *self, uint64_t now_ms);
 /* Finds the token's user, and starts the token's lifetime again.
  * Fails: ERR_INVALID_AUTH_TOKEN if the token is unknown or expired, or if it was issued before its
  * user's password was last set or before authentication was last disabled. */
-MUST err auth_token_use(const struct auth_view *view, struct bytes text, uint64_t now_ms,
-                        struct bytes *ret_user);
+err auth_token_use(const struct auth_view *view, struct bytes text, uint64_t now_ms,
+                   struct bytes *ret_user);
 /* How many tokens the member holds, also void ones that have not expired. */
 uint64_t auth_token_count(const struct auth_view *view);
 /* Whether the token may come from an entry that this member has yet to apply. */

@@ -33,9 +33,9 @@ struct bolt_file {
 };
 
 /* bytes may be longer than the pages in use. */
-MUST err bolt_file_open(struct bolt_file *self, struct bytes bytes, struct bolt_fault *fault);
+err bolt_file_open(struct bolt_file *self, struct bytes bytes, struct bolt_fault *fault);
 /* Memory: a bit a page. */
-MUST err bolt_file_check(const struct bolt_file *self, struct bolt_fault *fault);
+err bolt_file_check(const struct bolt_file *self, struct bolt_fault *fault);
 /* Bytes of the pages in use. */
 static inline uint64_t bolt_file_bytes(const struct bolt_file *self)
 {
@@ -63,21 +63,21 @@ struct bolt_cursor {
 };
 
 /* Over the buckets: keys are names, values are for bolt_cursor_open_value. */
-MUST err bolt_cursor_open_buckets(struct bolt_cursor *self, const struct bolt_file *file,
-                                  struct bolt_fault *fault);
+err bolt_cursor_open_buckets(struct bolt_cursor *self, const struct bolt_file *file,
+                             struct bolt_fault *fault);
 /* Over the entries of the bucket that a cursor over the buckets has just given. */
-MUST err bolt_cursor_open_value(struct bolt_cursor *self, const struct bolt_file *file,
-                                struct bytes value, struct bolt_fault *fault);
+err bolt_cursor_open_value(struct bolt_cursor *self, const struct bolt_file *file,
+                           struct bytes value, struct bolt_fault *fault);
 /* Over the entries of a bucket by name. Fails also: ERR_NOT_FOUND. */
-MUST err bolt_cursor_open(struct bolt_cursor *self, const struct bolt_file *file,
-                          struct bytes bucket, struct bolt_fault *fault);
+err bolt_cursor_open(struct bolt_cursor *self, const struct bolt_file *file, struct bytes bucket,
+                     struct bolt_fault *fault);
 /* The next entry, lent out of the file's bytes. *ret_found false: the end. */
-MUST err bolt_cursor_next(struct bolt_cursor *self, struct bytes *ret_key, struct bytes *ret_value,
-                          bool *ret_found, struct bolt_fault *fault);
+err bolt_cursor_next(struct bolt_cursor *self, struct bytes *ret_key, struct bytes *ret_value,
+                     bool *ret_found, struct bolt_fault *fault);
 /* Searches a small bucket from its beginning. It ends also in a file that is not checked; damage
  * counts as not found. */
 bool bolt_bucket_find(const struct bolt_file *file, struct bytes bucket, struct bytes key,
                       struct bytes *ret_value);
 /* The last entry of a bucket. *ret_found false: it is empty. Fails also: ERR_NOT_FOUND. */
-MUST err bolt_bucket_last(const struct bolt_file *file, struct bytes bucket, struct bytes *ret_key,
-                          struct bytes *ret_value, bool *ret_found, struct bolt_fault *fault);
+err bolt_bucket_last(const struct bolt_file *file, struct bytes bucket, struct bytes *ret_key,
+                     struct bytes *ret_value, bool *ret_found, struct bolt_fault *fault);

@@ -70,14 +70,14 @@ void bolt_writer_init(struct bolt_writer *self, struct buf *out);
 void bolt_writer_done(struct bolt_writer *self);
 
 /* Second pass only: writes the two meta pages. */
-MUST err bolt_writer_begin(struct bolt_writer *self, const struct bolt_extent *extent);
+err bolt_writer_begin(struct bolt_writer *self, const struct bolt_extent *extent);
 /* Names ascend, and so do the keys in a bucket; none is empty. */
-MUST err bolt_writer_bucket_begin(struct bolt_writer *self, struct bytes name);
+err bolt_writer_bucket_begin(struct bolt_writer *self, struct bytes name);
 /* In the first pass value.data is not looked at. */
-MUST err bolt_writer_put(struct bolt_writer *self, struct bytes key, struct bytes value);
-MUST err bolt_writer_bucket_end(struct bolt_writer *self);
+err bolt_writer_put(struct bolt_writer *self, struct bytes key, struct bytes value);
+err bolt_writer_bucket_end(struct bolt_writer *self);
 /* Also fails with ERR_MISMATCH if the second pass differs from the first. */
-MUST err bolt_writer_end(struct bolt_writer *self, struct bolt_extent *ret_extent);
+err bolt_writer_end(struct bolt_writer *self, struct bolt_extent *ret_extent);
 
 /* A change of a file in place, made as bbolt commits: write `pages` behind those in use, sync,
  * write `meta` over the meta page that does not count, sync. Until that page is whole, the file has
@@ -90,5 +90,5 @@ void bolt_commit_done(struct bolt_commit *self);
 /* Sets one entry, or removes it if the value is empty. It lays out the whole bucket anew, so that
  * should be small. The file has passed bolt_file_check.
  * Fails also: ERR_NOT_FOUND if there is no such bucket; ERR_CORRUPT. */
-MUST err bolt_commit_put(struct bolt_commit *self, const struct bolt_file *file,
-                         struct bytes bucket, struct bytes key, struct bytes value);
+err bolt_commit_put(struct bolt_commit *self, const struct bolt_file *file, struct bytes bucket,
+                    struct bytes key, struct bytes value);

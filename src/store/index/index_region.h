@@ -2,7 +2,6 @@
  * Thread: any; a supply has one taker at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

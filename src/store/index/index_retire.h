@@ -6,8 +6,6 @@
 
 #include "base/epoch.h"
 
-#include <stdbool.h>
-
 struct retire_bag;
 
 struct retire_box {

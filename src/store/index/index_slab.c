@@ -37,7 +37,7 @@ struct chunk {
     uint32_t fresh_offset; /* nothing from here on was ever taken */
     uint32_t taken;
 };
-_Static_assert(sizeof(struct chunk) <= SMALL_BYTES, "objects begin at the second cache line");
+static_assert(sizeof(struct chunk) <= SMALL_BYTES, "objects begin at the second cache line");
 
 struct slab {
     struct list classes[CLASSES];

@@ -7,7 +7,6 @@
  * come from malloc, and with the address sanitizer all do. Thread: one at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

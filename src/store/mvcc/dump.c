@@ -50,7 +50,7 @@ void mvcc_dump_done(struct mvcc_dump *self)
 
 static void gone_add(struct mvcc_dump *self, uint64_t seq)
 {
-    _Static_assert(sizeof(void *) == 8, "a map's value holds 64 bits");
+    static_assert(sizeof(void *) == 8, "a map's value holds 64 bits");
     uintptr_t bits = (uintptr_t)map_get(&self->gone, seq >> 6);
     map_put(&self->gone, seq >> 6, (void *)(bits | (uintptr_t)1 << (seq & 63)));
 }

@@ -35,12 +35,12 @@ enum mvcc_dump_step { MVCC_DUMP_ROW, MVCC_DUMP_MORE, MVCC_DUMP_END };
 void mvcc_dump_init(struct mvcc_dump *self, const struct mvcc_view *view);
 void mvcc_dump_done(struct mvcc_dump *self);
 /* Before the first rewind; at most *budget rows, which it counts down. */
-MUST err mvcc_dump_scan(struct mvcc_dump *self, const struct mvcc_view *view, unsigned *budget,
-                        bool *ret_done);
+err mvcc_dump_scan(struct mvcc_dump *self, const struct mvcc_view *view, unsigned *budget,
+                   bool *ret_done);
 void mvcc_dump_rewind(struct mvcc_dump *self);
 /* At the start of each slice, under its guard. */
 void mvcc_dump_enter(struct mvcc_dump *self, const struct mvcc_view *view);
 /* The next row, in order of revision. MORE: the budget is used up. *ret_row is scratch
  * unless the step is ROW. */
-MUST err mvcc_dump_next(struct mvcc_dump *self, unsigned *budget, struct revlog_row *ret_row,
-                        enum mvcc_dump_step *ret_step);
+err mvcc_dump_next(struct mvcc_dump *self, unsigned *budget, struct revlog_row *ret_row,
+                   enum mvcc_dump_step *ret_step);

@@ -49,7 +49,7 @@ static uint32_t hash_text(uint32_t hash, const char *text)
 static void hash_start(struct mvcc_hash *self, enum hash_mode mode, uint64_t compact_seq,
                        uint64_t end)
 {
-    _Static_assert(sizeof(void *) == 8, "a map's value holds 64 bits");
+    static_assert(sizeof(void *) == 8, "a map's value holds 64 bits");
     *self = (struct mvcc_hash){.mode = (int)mode,
                                .phase = HASH_SCAN,
                                /* seq 0 would pin nothing: a first compaction may come meanwhile */

@@ -72,11 +72,11 @@ struct mvcc_hash {
  * was compacted. If the view holds the hash of a compaction to exactly this revision, that hash is
  * the answer at once, even after later compactions.
  * Fails: ERR_COMPACTED, ERR_FUTURE_REV. */
-MUST err mvcc_hash_begin(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision);
+err mvcc_hash_begin(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision);
 /* The same, but continues from *base if that gives the exact result and no damage is known. *base
  * is then empty until mvcc_hash_leave. */
-MUST err mvcc_hash_begin_on(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision,
-                            struct mvcc_hash_base *base);
+err mvcc_hash_begin_on(struct mvcc_hash *self, const struct mvcc_view *view, int64_t revision,
+                       struct mvcc_hash_base *base);
 /* After the hash is done: stores its state in *base, for the next hash. *base stays unchanged if
  * this hash was not begun with mvcc_hash_begin_on, was a stored one, or is at the compacted
  * revision. */
@@ -89,6 +89,6 @@ void mvcc_hash_begin_compaction(struct mvcc_hash *self, int64_t previous_revisio
 void mvcc_hash_begin_all(struct mvcc_hash *self, const struct mvcc_view *view);
 /* Looks at no more than *budget rows and counts them down. If *ret_done, self->hash is the result.
  * Fails: ERR_CORRUPT (self->fault says where). */
-MUST err mvcc_hash_run(struct mvcc_hash *self, const struct mvcc_view *view, unsigned *budget,
-                       bool *ret_done);
+err mvcc_hash_run(struct mvcc_hash *self, const struct mvcc_view *view, unsigned *budget,
+                  bool *ret_done);
 void mvcc_hash_done(struct mvcc_hash *self);

@@ -54,5 +54,5 @@ void mvcc_hash_base_remove(struct mvcc_hash_base *self, uint64_t seq);
 void mvcc_hash_base_add_late(struct mvcc_hash_base *self, const struct revlog_row *row);
 /* Recomputes a block that is due, and adds the rows visited to *rows. *ret_whole is false if a
  * member's row is gone. Fails: ERR_CORRUPT. */
-MUST err mvcc_hash_block_fold(struct mvcc_hash_base *self, size_t block, const struct revlog *log,
-                              unsigned *rows, bool *ret_whole, struct revlog_fault *fault);
+err mvcc_hash_block_fold(struct mvcc_hash_base *self, size_t block, const struct revlog *log,
+                         unsigned *rows, bool *ret_whole, struct revlog_fault *fault);

@@ -34,13 +34,10 @@ static bool core_skips(void *ctx, const struct mvcc_view *view, const struct rev
     return true;
 }
 
-static err take_pin(struct mvcc_hash_job *self, struct mvcc_pins *pins, uint64_t now_ms)
+static void take_pin(struct mvcc_hash_job *self, struct mvcc_pins *pins, uint64_t now_ms)
 {
     self->pins = pins;
-    if (err_ok(mvcc_pin_take(pins, self->hash.pin_seq, now_ms, &self->pin)))
-        return OK;
-    mvcc_hash_done(&self->hash);
-    return ERR_REQUEST_TOO_MANY_REQUESTS;
+    mvcc_pin_take(pins, self->hash.pin_seq, now_ms, &self->pin);
 }
 
 err mvcc_hash_job_begin(struct mvcc_hash_job *self, const struct mvcc_view *view, int64_t revision,
@@ -48,7 +45,8 @@ err mvcc_hash_job_begin(struct mvcc_hash_job *self, const struct mvcc_view *view
 {
     *self = (struct mvcc_hash_job){.revision = view->revision};
     TRY(mvcc_hash_begin(&self->hash, view, revision));
-    return take_pin(self, pins, now_ms);
+    take_pin(self, pins, now_ms);
+    return OK;
 }
 
 err mvcc_hash_job_begin_on(struct mvcc_hash_job *self, const struct mvcc_view *view,
@@ -58,15 +56,16 @@ err mvcc_hash_job_begin_on(struct mvcc_hash_job *self, const struct mvcc_view *v
     *self = (struct mvcc_hash_job){.revision = view->revision};
     TRY(mvcc_hash_begin_on(&self->hash, view, revision, base));
     self->hash.filter = (struct mvcc_hash_filter){core_skips, self};
-    return take_pin(self, pins, now_ms);
+    take_pin(self, pins, now_ms);
+    return OK;
 }
 
-err mvcc_hash_job_begin_all(struct mvcc_hash_job *self, const struct mvcc_view *view,
-                            struct mvcc_pins *pins, uint64_t now_ms)
+void mvcc_hash_job_begin_all(struct mvcc_hash_job *self, const struct mvcc_view *view,
+                             struct mvcc_pins *pins, uint64_t now_ms)
 {
     *self = (struct mvcc_hash_job){.revision = view->revision};
     mvcc_hash_begin_all(&self->hash, view);
-    return take_pin(self, pins, now_ms);
+    take_pin(self, pins, now_ms);
 }
 
 err mvcc_hash_job_run(struct mvcc_hash_job *self, const struct mvcc_view *view,

@@ -15,22 +15,22 @@ struct mvcc_hash_job {
     unsigned unasked_left, unasked_next; /* values to skip: now, and after the next cold one */
 };
 
-/* HashKV at a revision as mvcc_hash_begin has it. Fails: as that; ERR_REQUEST_TOO_MANY_REQUESTS
- * without a free pin. Where it fails there is nothing to be done with the job. */
-MUST err mvcc_hash_job_begin(struct mvcc_hash_job *self, const struct mvcc_view *view,
-                             int64_t revision, struct mvcc_pins *pins, uint64_t now_ms);
+/* HashKV at a revision as mvcc_hash_begin has it. Fails: as that, and then leaves nothing to
+ * free. */
+err mvcc_hash_job_begin(struct mvcc_hash_job *self, const struct mvcc_view *view, int64_t revision,
+                        struct mvcc_pins *pins, uint64_t now_ms);
 /* The same, as mvcc_hash_begin_on; mvcc_hash_leave(&self->hash, base) once it is done. This is for
  * the core, which must not wait for the disk and must answer a peer within seconds. So of the first
  * 256 MiB of values it checks those that are in memory, except a few after a run of cold ones. The
  * job must not move. */
-MUST err mvcc_hash_job_begin_on(struct mvcc_hash_job *self, const struct mvcc_view *view,
-                                int64_t revision, struct mvcc_hash_base *base,
-                                struct mvcc_pins *pins, uint64_t now_ms);
-/* The rpc Hash. Fails: ERR_REQUEST_TOO_MANY_REQUESTS. */
-MUST err mvcc_hash_job_begin_all(struct mvcc_hash_job *self, const struct mvcc_view *view,
-                                 struct mvcc_pins *pins, uint64_t now_ms);
+err mvcc_hash_job_begin_on(struct mvcc_hash_job *self, const struct mvcc_view *view,
+                           int64_t revision, struct mvcc_hash_base *base, struct mvcc_pins *pins,
+                           uint64_t now_ms);
+/* The rpc Hash. */
+void mvcc_hash_job_begin_all(struct mvcc_hash_job *self, const struct mvcc_view *view,
+                             struct mvcc_pins *pins, uint64_t now_ms);
 /* A slice of the reader (revlog/slice.h). Fails: ERR_TIMEOUT (the pin was broken), ERR_CORRUPT. */
-MUST err mvcc_hash_job_run(struct mvcc_hash_job *self, const struct mvcc_view *view,
-                           struct revlog_reader *reader, uint64_t now_ms, bool *ret_done);
+err mvcc_hash_job_run(struct mvcc_hash_job *self, const struct mvcc_view *view,
+                      struct revlog_reader *reader, uint64_t now_ms, bool *ret_done);
 /* Legal after a failure. Idempotent. */
 void mvcc_hash_job_done(struct mvcc_hash_job *self);

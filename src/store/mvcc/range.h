@@ -110,15 +110,15 @@ void mvcc_range_init(struct mvcc_range *self, const struct mvcc_range_options *o
 void mvcc_range_done(struct mvcc_range *self);
 /* Looks at no more than *budget keys or rows and counts them down.
  * Fails: ERR_CORRUPT (self->fault says where); ERR_AGAIN, after which it can go on. */
-MUST err mvcc_range_run(struct mvcc_range *self, const struct mvcc_view *view, unsigned *budget,
-                        enum mvcc_range_step *ret_step);
+err mvcc_range_run(struct mvcc_range *self, const struct mvcc_view *view, unsigned *budget,
+                   enum mvcc_range_step *ret_step);
 /* The key of the last item; valid until the next run. Empty for items of a sorted walk: their key
  * is in the stored KeyValue. */
 struct bytes mvcc_range_key(struct mvcc_range *self);
 /* The last item of a walk with keys_only, without its value; valid until the next run. Only a
  * sorted walk has to read for it. Fails: as mvcc_range_run. */
-MUST err mvcc_range_item_key(struct mvcc_range *self, const struct mvcc_view *view,
-                             struct wire_kv *ret_kv);
+err mvcc_range_item_key(struct mvcc_range *self, const struct mvcc_view *view,
+                        struct wire_kv *ret_kv);
 /* A shortcut for lists of keys alone, whose items cost less to send than to get one by one. After
  * an item, it takes the next ones as far as the same leaf of the index has all about them: possibly
  * none, and never the one that reaches the limit. Each is measured as a KeyValue without value and
@@ -133,8 +133,8 @@ struct mvcc_key_run mvcc_range_run_keys(struct mvcc_range *self, uint64_t count_
                                         struct buf *out);
 /* Reads the change of the key at which the walk stands, as mvcc_view_read does. A miss also fetches
  * the values of the next keys. */
-MUST err mvcc_range_read(struct mvcc_range *self, const struct mvcc_view *view, uint64_t seq,
-                         struct mvcc_record *ret_record);
+err mvcc_range_read(struct mvcc_range *self, const struct mvcc_view *view, uint64_t seq,
+                    struct mvcc_record *ret_record);
 /* Call before leaving the view's guard. */
 void mvcc_range_pause(struct mvcc_range *self);
 

@@ -1,7 +1,6 @@
 /* Who holds a pin (view_pin.h), for the log and for `etcdctl du`. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MVCC_READER_ADDRESS_BYTES 46 /* INET6_ADDRSTRLEN */

@@ -43,15 +43,15 @@ void mvcc_store_load_bucket(struct mvcc_store *self, enum mvcc_bucket bucket, st
                             struct bytes value, uint64_t seq);
 /* A change not newer than what is there is ignored (checkpoints are fuzzy). The first call ends
  * the loading of heads. Fails: ERR_CORRUPT. */
-MUST err mvcc_store_replay(struct mvcc_store *self, const struct mvcc_record *record);
+err mvcc_store_replay(struct mvcc_store *self, const struct mvcc_record *record);
 /* Replays (from, to] out of the log, at most *budget records, which it counts down; *from moves on.
  * *ret_done at the end. Fails: ERR_CORRUPT with the place in *fault. */
-MUST err mvcc_store_replay_log(struct mvcc_store *self, uint64_t *from, uint64_t to,
-                               unsigned *budget, bool *ret_done, struct revlog_fault *fault);
+err mvcc_store_replay_log(struct mvcc_store *self, uint64_t *from, uint64_t to, unsigned *budget,
+                          bool *ret_done, struct revlog_fault *fault);
 /* last_seq: the greatest seq of all that was loaded, revision at least that of the last record or
  * frame. The revision becomes the greatest of it, the finished and the scheduled compaction; a
  * scheduled compaction that had not finished goes on from where the dead bits allow. Publishes. */
-MUST err mvcc_store_open(struct mvcc_store *self, uint64_t last_seq, int64_t revision);
+err mvcc_store_open(struct mvcc_store *self, uint64_t last_seq, int64_t revision);
 
 /* ── Transactions ───────────────────────────────────────────────────────────────────────────── */
 
@@ -73,8 +73,8 @@ struct mvcc_change {
 };
 /* ret_change may be NULL. Fails: ERR_KEY_NOT_FOUND (ignore_* and no such key), ERR_CORRUPT (of the
  * previous value), ERR_REQUEST_TOO_LARGE (key or value above what a record can hold). */
-MUST err mvcc_txn_put(struct mvcc_store *self, const struct mvcc_put *put,
-                      struct mvcc_change *ret_change);
+err mvcc_txn_put(struct mvcc_store *self, const struct mvcc_put *put,
+                 struct mvcc_change *ret_change);
 
 /* Deletes a span in slices, in key order. Between slices the txn stays open and must not be used
  * otherwise. span's bytes must stay unchanged until the end. */
@@ -149,7 +149,7 @@ struct mvcc_pins *mvcc_store_pins(struct mvcc_store *self);
 /* Legal outside a txn. Fails: ERR_COMPACTED (at or below the compacted revision), ERR_FUTURE_REV,
  * ERR_CORRUPT (where the revision lies).
  */
-MUST err mvcc_store_compact(struct mvcc_store *self, int64_t revision);
+err mvcc_store_compact(struct mvcc_store *self, int64_t revision);
 /* Begins a sweep of the small buckets alone, if no other sweep runs and at least changes_min of
  * their changes were superseded since the last one; a large one counts as several. Returns whether
  * it did. Legal outside a txn. */
@@ -162,8 +162,8 @@ void mvcc_store_synced(struct mvcc_store *self, uint64_t seq);
  * Legal only outside a txn. If *ret_more is false, there is nothing to do until a pin, a sync or a
  * compaction moves the floor. The next publish shows the changes to the index. Fails:
  * ERR_CORRUPT. */
-MUST err mvcc_store_sweep(struct mvcc_store *self, unsigned *budget, bool *ret_more,
-                          struct revlog_fault *fault);
+err mvcc_store_sweep(struct mvcc_store *self, unsigned *budget, bool *ret_more,
+                     struct revlog_fault *fault);
 /* Has the newest compaction finished (what Compact with `physical` waits for)? */
 bool mvcc_store_is_swept(const struct mvcc_store *self);
 /* Whether all that the compactions so far will free has stopped being in use: it is swept, or

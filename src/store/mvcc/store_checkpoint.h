@@ -23,10 +23,10 @@ void mvcc_checkpoint_source_done(struct mvcc_checkpoint_source *self);
 
 /* Loads all heads and entries into a new store (mvcc_store_new), before any replay.
  * Fails: ERR_CORRUPT; the store is then of no use any more. */
-MUST err mvcc_store_load_checkpoint(struct mvcc_store *self, struct checkpoint_reader *reader);
+err mvcc_store_load_checkpoint(struct mvcc_store *self, struct checkpoint_reader *reader);
 /* The same checks, but the heads are not kept. Such a store shows whether a start would succeed,
  * without the memory of an index. It must neither serve nor write a checkpoint. */
-MUST err mvcc_store_try_checkpoint(struct mvcc_store *self, struct checkpoint_reader *reader);
+err mvcc_store_try_checkpoint(struct mvcc_store *self, struct checkpoint_reader *reader);
 /* Loading needs neither log nor tail, so a store may be made without them. This call supplies them,
  * before any replay. */
 void mvcc_store_attach(struct mvcc_store *self, struct revlog *log, struct tail *tail);

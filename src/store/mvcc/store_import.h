@@ -36,19 +36,19 @@ static inline bool mvcc_import_is_birth(const struct mvcc_head *head, bool was_l
 }
 
 /* The key and the head, without its seq, of a change that has a key. Fails: ERR_CORRUPT. */
-MUST err mvcc_import_head(const struct mvcc_import *change, struct bytes *ret_key,
-                          struct mvcc_head *ret_head);
+err mvcc_import_head(const struct mvcc_import *change, struct bytes *ret_key,
+                     struct mvcc_head *ret_head);
 
 /* (main, sub) ascend. Fails: ERR_CORRUPT. */
-MUST err mvcc_store_import(struct mvcc_store *self, const struct mvcc_import *change);
+err mvcc_store_import(struct mvcc_store *self, const struct mvcc_import *change);
 /* The same without the index, for a caller that keeps track of the keys by itself. */
-MUST err mvcc_store_import_record(struct mvcc_store *self, const struct mvcc_import *change,
-                                  uint64_t prev, bool birth);
+err mvcc_store_import_record(struct mvcc_store *self, const struct mvcc_import *change,
+                             uint64_t prev, bool birth);
 /* Fails: ERR_CORRUPT where key and value are longer than a record can hold. */
-MUST err mvcc_store_import_bucket(struct mvcc_store *self, enum mvcc_bucket bucket,
-                                  struct bytes key, struct bytes value);
+err mvcc_store_import_bucket(struct mvcc_store *self, enum mvcc_bucket bucket, struct bytes key,
+                             struct bytes value);
 /* Ends it: mvcc_store_open with what was imported. Fails: ERR_CORRUPT. */
-MUST err mvcc_store_import_end(struct mvcc_store *self);
+err mvcc_store_import_end(struct mvcc_store *self);
 /* Afterwards, once all changes are written: marks the replaced entries of small buckets as dead. An
  * unfinished import does not outlive a crash, so it waits for no sync. Fails: ERR_CORRUPT. */
-MUST err mvcc_store_import_sweep(struct mvcc_store *self);
+err mvcc_store_import_sweep(struct mvcc_store *self);

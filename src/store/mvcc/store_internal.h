@@ -134,8 +134,8 @@ static inline void store_count_bucket_change(struct mvcc_store *self,
 
 /* While a pin holds the sweep: counts a slice of what the compactions so far will free.
  * Fails: as revlog_rows_next. */
-MUST err store_space_count_pinned(struct mvcc_store *self, unsigned *budget, bool *ret_more,
-                                  struct revlog_fault *fault);
+err store_space_count_pinned(struct mvcc_store *self, unsigned *budget, bool *ret_more,
+                             struct revlog_fault *fault);
 /* The sweep is done with this row. */
 void store_space_swept(struct mvcc_store *self, const struct revlog_row *row);
 
@@ -143,5 +143,5 @@ void store_space_swept(struct mvcc_store *self, const struct revlog_row *row);
 void store_compaction_published(struct mvcc_store *self);
 /* After the log was replayed: what is to be swept again. finished: the last compaction that had
  * ended, -1: none. Fails: ERR_CORRUPT. */
-MUST err store_compaction_resume(struct mvcc_store *self, int64_t finished, int64_t scheduled);
+err store_compaction_resume(struct mvcc_store *self, int64_t finished, int64_t scheduled);
 void store_compaction_free(struct mvcc_store *self);

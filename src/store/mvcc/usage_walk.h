@@ -19,5 +19,5 @@ struct usage_walk {
 void usage_walk_init(struct usage_walk *self, const struct usage_query *query);
 void usage_walk_done(struct usage_walk *self);
 /* Counts keys and changes until the budget is spent. Fails: ERR_CORRUPT. */
-MUST err usage_walk_run(struct usage_walk *self, const struct mvcc_view *view, unsigned *budget,
-                        bool *ret_done);
+err usage_walk_run(struct usage_walk *self, const struct mvcc_view *view, unsigned *budget,
+                   bool *ret_done);

@@ -60,46 +60,44 @@ struct mvcc_state {
 
 /* The seq at which a request for this revision reads. revision <= 0: the current one.
  * Fails: ERR_FUTURE_REV, ERR_COMPACTED (below the compacted revision; that one itself is read). */
-MUST err mvcc_view_seq_of(const struct mvcc_view *self, int64_t revision, uint64_t *ret_seq);
+err mvcc_view_seq_of(const struct mvcc_view *self, int64_t revision, uint64_t *ret_seq);
 
 /* A forced start skips revisions that its lost members may have given out. A client that names one
  * has seen writes that are lost. Nothing records such a gap: every other revision above the
  * compacted one has a change. The gap's last revision does not count, so that a watch can resume at
  * the gap's end, also after a later jump has dropped the change that ended it (omits_bumps).
  * *ret_end: the first revision after the gap; 0 if the revision lies in none. */
-MUST err mvcc_view_find_gap(const struct mvcc_view *self, int64_t revision, int64_t *ret_end);
+err mvcc_view_find_gap(const struct mvcc_view *self, int64_t revision, int64_t *ret_end);
 /* As mvcc_view_seq_of, but fails with ERR_COMPACTED inside a gap. Not for applying an entry: etcd
  * knows no gaps, and would apply the writes of a transaction that is refused here. */
-MUST err mvcc_view_seq_for_client(const struct mvcc_view *self, int64_t revision,
-                                  uint64_t *ret_seq);
+err mvcc_view_seq_for_client(const struct mvcc_view *self, int64_t revision, uint64_t *ret_seq);
 
 /* The key as it stood at s. *ret_found false: not there or dead; then *ret_state is untouched. */
-MUST err mvcc_view_find(const struct mvcc_view *self, struct bytes key, uint64_t s,
-                        struct mvcc_state *ret_state, bool *ret_found, struct revlog_fault *fault);
+err mvcc_view_find(const struct mvcc_view *self, struct bytes key, uint64_t s,
+                   struct mvcc_state *ret_state, bool *ret_found, struct revlog_fault *fault);
 /* The same from a head that was already found. */
-MUST err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head, uint64_t s,
-                           struct mvcc_state *ret_state, bool *ret_found,
-                           struct revlog_fault *fault);
+err mvcc_view_resolve(const struct mvcc_view *self, const struct mvcc_head *head, uint64_t s,
+                      struct mvcc_state *ret_state, bool *ret_found, struct revlog_fault *fault);
 /* The key's first change after s. Its head is above s (CHECK). */
-MUST err mvcc_view_next_change(const struct mvcc_view *self, const struct mvcc_head *head,
-                               uint64_t s, struct revlog_row *ret_row, struct revlog_fault *fault);
+err mvcc_view_next_change(const struct mvcc_view *self, const struct mvcc_head *head, uint64_t s,
+                          struct revlog_row *ret_row, struct revlog_fault *fault);
 /* What a change put, as of its own seq; without has_meta. Fails: ERR_NOT_FOUND, ERR_CORRUPT. */
-MUST err mvcc_view_state_of(const struct mvcc_view *self, uint64_t seq,
-                            struct mvcc_state *ret_state, struct revlog_fault *fault);
+err mvcc_view_state_of(const struct mvcc_view *self, uint64_t seq, struct mvcc_state *ret_state,
+                       struct revlog_fault *fault);
 /* Fills in create, version and lease from the stored bytes. */
-MUST err mvcc_view_fill(const struct mvcc_view *self, struct mvcc_state *state,
-                        struct revlog_fault *fault);
+err mvcc_view_fill(const struct mvcc_view *self, struct mvcc_state *state,
+                   struct revlog_fault *fault);
 /* The change itself; its blob is lent as revlog_read says. */
-MUST err mvcc_view_read(const struct mvcc_view *self, uint64_t seq, struct mvcc_record *ret_record,
-                        struct revlog_fault *fault);
+err mvcc_view_read(const struct mvcc_view *self, uint64_t seq, struct mvcc_record *ret_record,
+                   struct revlog_fault *fault);
 
 /* The KeyValue that a put stored, for a reader that does not use the value's bytes. These are
  * neither read nor checked if they are many and the index vouches for the other fields. */
-MUST err mvcc_view_read_keys_only(const struct mvcc_view *self, uint64_t seq,
-                                  struct mvcc_record *ret_record, struct revlog_fault *fault);
+err mvcc_view_read_keys_only(const struct mvcc_view *self, uint64_t seq,
+                             struct mvcc_record *ret_record, struct revlog_fault *fault);
 /* The same, decoded and with an empty value. */
-MUST err mvcc_view_read_key(const struct mvcc_view *self, uint64_t seq, struct wire_kv *ret_kv,
-                            struct revlog_fault *fault);
+err mvcc_view_read_key(const struct mvcc_view *self, uint64_t seq, struct wire_kv *ret_kv,
+                       struct revlog_fault *fault);
 
 /* A large change that is read in many pieces, over many guards: how far its blob has been checked.
  * Zero it before the first piece. */
@@ -111,9 +109,9 @@ struct mvcc_check {
 /* Reads a change, and adds its blob's bytes up to `end` to the running checksum. Damage shows only
  * at the blob's end, so a caller must not complete a message before that.
  * Fails: as mvcc_view_read. */
-MUST err mvcc_view_read_part(const struct mvcc_view *self, uint64_t seq, size_t end,
-                             struct mvcc_check *check, struct mvcc_record *ret_record,
-                             struct revlog_fault *fault);
+err mvcc_view_read_part(const struct mvcc_view *self, uint64_t seq, size_t end,
+                        struct mvcc_check *check, struct mvcc_record *ret_record,
+                        struct revlog_fault *fault);
 
 /* ── Small buckets: their contents at the view's seq ────────────────────────────────────────── */
 

@@ -180,11 +180,11 @@ void mvcc_pins_cancel(struct mvcc_pins *self, uint64_t seq)
 
 /* ── Pins ───────────────────────────────────────────────────────────────────────────────────── */
 
-err mvcc_pin_take(struct mvcc_pins *self, uint64_t seq, uint64_t now_ms, struct mvcc_pin *ret_pin)
+void mvcc_pin_take(struct mvcc_pins *self, uint64_t seq, uint64_t now_ms, struct mvcc_pin *ret_pin)
 {
     if (seq == 0) {
         *ret_pin = (struct mvcc_pin){0};
-        return OK;
+        return;
     }
     struct mvcc_pin_slot *slot;
     while (!(slot = free_pop(self)))
@@ -193,7 +193,6 @@ err mvcc_pin_take(struct mvcc_pins *self, uint64_t seq, uint64_t now_ms, struct 
     atomic_store_explicit(&slot->seen_ms, now_ms, memory_order_relaxed);
     atomic_store(&slot->seq, seq);
     *ret_pin = (struct mvcc_pin){slot, seq};
-    return OK;
 }
 
 err mvcc_pin_touch(struct mvcc_pin *self, uint64_t now_ms)

@@ -22,7 +22,6 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MVCC_PIN_IDLE_MS_MAX 600000
@@ -60,8 +59,8 @@ void mvcc_pins_init(struct mvcc_pins *self);
 void mvcc_pins_done(struct mvcc_pins *self);
 /* Call under the guard of the view in which seq was found readable (compact_seq <= seq <=
  * view->seq). The guard keeps the floor from passing seq before the core sees the pin. seq 0 is
- * legal and pins nothing. Always OK. */
-err mvcc_pin_take(struct mvcc_pins *self, uint64_t seq, uint64_t now_ms, struct mvcc_pin *ret_pin);
+ * legal and pins nothing. */
+void mvcc_pin_take(struct mvcc_pins *self, uint64_t seq, uint64_t now_ms, struct mvcc_pin *ret_pin);
 /* Says for whom the pin is held, and so allows mvcc_pins_cancel to break it. Copies `reader`. */
 void mvcc_pin_name(struct mvcc_pins *self, struct mvcc_pin *pin, const struct mvcc_reader *reader);
 /* For a pin that serves many readers: names the slowest, or none if NULL. mvcc_pins_cancel does not
@@ -70,10 +69,10 @@ void mvcc_pin_name_shared(struct mvcc_pins *self, struct mvcc_pin *pin,
                           const struct mvcc_reader *reader);
 /* At the start of each slice, under its guard. Fails: ERR_TIMEOUT once the pin is broken; what it
  * held may be gone. */
-MUST err mvcc_pin_touch(struct mvcc_pin *self, uint64_t now_ms);
+err mvcc_pin_touch(struct mvcc_pin *self, uint64_t now_ms);
 /* Moves the pin, so that its holder never is without one. Forwards: at any time. Back: only to
  * where mvcc_pin_take could put one now. seq > 0. Fails: as mvcc_pin_touch. */
-MUST err mvcc_pin_move(struct mvcc_pin *self, uint64_t seq, uint64_t now_ms);
+err mvcc_pin_move(struct mvcc_pin *self, uint64_t seq, uint64_t now_ms);
 /* Idempotent. */
 void mvcc_pin_drop(struct mvcc_pins *self, struct mvcc_pin *pin);
 unsigned mvcc_pins_count(const struct mvcc_pins *self);

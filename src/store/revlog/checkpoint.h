@@ -140,14 +140,14 @@ struct checkpoint_walk {
 };
 /* Checks the magic or the block at `offset`, with which `rest` begins, and gives its length.
  * Fails: ERR_TORN if `rest` ends inside it; ERR_CORRUPT. */
-MUST err checkpoint_walk_item(struct checkpoint_walk *self, uint64_t offset, struct bytes rest,
-                              size_t *ret_len);
+err checkpoint_walk_item(struct checkpoint_walk *self, uint64_t offset, struct bytes rest,
+                         size_t *ret_len);
 bool checkpoint_walk_is_over(const struct checkpoint_walk *self);
 
 /* Checks the whole file: every block, and that the end is there. Nothing is changed on failure.
  * Fails: ERR_CORRUPT; ERR_MISMATCH if it belongs to another store. */
-MUST err checkpoint_reader_init(struct checkpoint_reader *self, struct segment_owner owner,
-                                struct bytes bytes);
+err checkpoint_reader_init(struct checkpoint_reader *self, struct segment_owner owner,
+                           struct bytes bytes);
 void checkpoint_reader_done(struct checkpoint_reader *self);
 /* Position the reader before the first item of a kind. */
 void checkpoint_reader_segments(struct checkpoint_reader *self);
@@ -155,9 +155,9 @@ void checkpoint_reader_heads(struct checkpoint_reader *self);
 void checkpoint_reader_entries(struct checkpoint_reader *self);
 /* Read the next item; *ret_found is false at the end. Lent bytes are valid until the next call.
  * Fails: ERR_CORRUPT (right checksums, wrong contents). */
-MUST err checkpoint_reader_segment(struct checkpoint_reader *self,
-                                   struct checkpoint_segment *ret_segment, bool *ret_found);
-MUST err checkpoint_reader_head(struct checkpoint_reader *self, struct checkpoint_head *ret_head,
-                                bool *ret_found);
-MUST err checkpoint_reader_entry(struct checkpoint_reader *self, struct checkpoint_entry *ret_entry,
-                                 bool *ret_found);
+err checkpoint_reader_segment(struct checkpoint_reader *self,
+                              struct checkpoint_segment *ret_segment, bool *ret_found);
+err checkpoint_reader_head(struct checkpoint_reader *self, struct checkpoint_head *ret_head,
+                           bool *ret_found);
+err checkpoint_reader_entry(struct checkpoint_reader *self, struct checkpoint_entry *ret_entry,
+                            bool *ret_found);

@@ -83,14 +83,14 @@ struct bytes cleaning_run_window(const struct cleaning_run *self, uint64_t budge
  * planned, including the end mark (self->done). Rows that are dropped use up the budget too. Dead
  * records that must stay are marked dead in the result.
  * Fails: ERR_CORRUPT: inputs[self->input] has bad bytes at its row self->row. */
-MUST err cleaning_run_copy(struct cleaning_run *self, struct segment_writer *writer,
-                           uint64_t budget_bytes);
+err cleaning_run_copy(struct cleaning_run *self, struct segment_writer *writer,
+                      uint64_t budget_bytes);
 /* Marks in the result the records that died during the copy. Call it once the inputs are no longer
  * published, so that their bits are final. Looks at `budget` rows from *row on; *ret_more is false
  * when all are done.
  * Fails: ERR_CORRUPT: rows of an input or of the result have changed since the copy. */
-MUST err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, uint32_t *row,
-                            uint32_t budget, bool *ret_more);
+err cleaning_run_carry(const struct cleaning_run *self, struct segment *result, uint32_t *row,
+                       uint32_t budget, bool *ret_more);
 
 /* ── Saved dead bits, file F-L-G.dead ────────────────────────────────────────────────────────
  *      0  magic "CORADED1"          8  u32  CRC-32C of bytes 12 to the end
@@ -108,9 +108,9 @@ void dead_file_encode(const struct segment *segment, const struct dead_file *abo
                       struct buf *out);
 size_t dead_file_bytes(const struct segment *segment);
 /* Fails: ERR_CORRUPT. */
-MUST err dead_file_check(const struct segment *segment, struct bytes file);
+err dead_file_check(const struct segment *segment, struct bytes file);
 /* Sets the bits in segment->dead. Fails: ERR_CORRUPT: then none is set. */
-MUST err dead_file_apply(struct segment *segment, struct bytes file, struct dead_file *ret_about);
+err dead_file_apply(struct segment *segment, struct bytes file, struct dead_file *ret_about);
 /* Sets the dead bits from a checkpoint's copy of the segment (same first seq and generation; the
  * copy may have fewer rows). */
 void dead_words_apply(struct segment *segment, uint32_t rows, struct bytes words);

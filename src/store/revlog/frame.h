@@ -41,4 +41,4 @@ static inline size_t mvcc_frame_bytes(const struct mvcc_frame *self)
 /* Writes mvcc_frame_bytes(self). CHECK: synced <= seq, conf_state within its limit. */
 void mvcc_frame_encode(const struct mvcc_frame *self, uint8_t *out);
 /* Decodes a record of kind MVCC_FRAME. Fails: ERR_CORRUPT. */
-MUST err mvcc_frame_from_record(const struct mvcc_record *record, struct mvcc_frame *ret_frame);
+err mvcc_frame_from_record(const struct mvcc_record *record, struct mvcc_frame *ret_frame);

@@ -5,4 +5,4 @@
 
 /* Key and value are lent out of the blob. Unlike wire_kv_read, it takes any encoding that etcd
  * takes. Fails: ERR_CORRUPT if the bytes are no mvccpb.KeyValue. */
-MUST err mvcc_kv_decode(struct bytes blob, struct wire_kv *ret_kv);
+err mvcc_kv_decode(struct bytes blob, struct wire_kv *ret_kv);

@@ -86,7 +86,7 @@ static inline bool mvcc_record_is_key_change(const struct mvcc_record *self)
 }
 /* The user key of a key change, the bucket key of a bucket change; lent out of the blob.
  * Fails: ERR_CORRUPT if a KeyValue does not begin with its key. */
-MUST err mvcc_record_key(const struct mvcc_record *self, struct bytes *ret_key);
+err mvcc_record_key(const struct mvcc_record *self, struct bytes *ret_key);
 /* The value of a bucket change. */
 struct bytes mvcc_record_bucket_value(const struct mvcc_record *self);
 
@@ -101,6 +101,6 @@ void mvcc_record_encode(const struct mvcc_record *self, uint8_t *out);
 /* Decodes the record at at.data and checks both checksums. The blob is lent out of `at`.
  * Fails: ERR_CORRUPT; ERR_TORN if `at` ends inside the record; ERR_NOT_FOUND at the end of the log
  * (48 zeros, or only zeros up to the end of `at`). */
-MUST err mvcc_record_decode(struct bytes at, struct mvcc_record *ret_record);
+err mvcc_record_decode(struct bytes at, struct mvcc_record *ret_record);
 /* The same, except that the caller must check the blob's checksum (mvcc_record_crc). */
-MUST err mvcc_record_peek(struct bytes at, struct mvcc_record *ret_record);
+err mvcc_record_peek(struct bytes at, struct mvcc_record *ret_record);

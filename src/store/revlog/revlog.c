@@ -272,7 +272,7 @@ err revlog_prefetch(const struct revlog *self, uint64_t seq)
 
 void revlog_expect(const struct revlog *self, uint64_t seq)
 {
-    (void)revlog_prefetch(self, seq).code;
+    (void)revlog_prefetch(self, seq);
 }
 
 uint64_t revlog_first_cached(const struct revlog *self, uint64_t cache_bytes)

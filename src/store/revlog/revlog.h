@@ -65,21 +65,21 @@ bool revlog_is_damaged(const struct revlog *self, struct revlog_fault *ret_fault
  * until the guard is left. Cleaning may move it afterwards, so ask again by seq under the next
  * guard.
  * Fails: ERR_NOT_FOUND if cleaning dropped it or it never existed; ERR_CORRUPT. */
-MUST err revlog_read(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
-                     struct revlog_fault *fault);
+err revlog_read(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
+                struct revlog_fault *fault);
 /* The same without checking the blob. The caller must check it before a client can act on it. */
-MUST err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
-                     struct revlog_fault *fault);
+err revlog_peek(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
+                struct revlog_fault *fault);
 /* Like revlog_peek, for a caller that decodes a KeyValue but does not touch its value's bytes. */
-MUST err revlog_peek_key(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
-                         struct revlog_fault *fault);
+err revlog_peek_key(const struct revlog *self, uint64_t seq, struct mvcc_record *ret_record,
+                    struct revlog_fault *fault);
 bool revlog_is_in_tail(const struct revlog *self, uint64_t seq);
 /* Only the checks of revlog_read. A change in the tail needs none, and is not touched. A slice
  * leaves cold changes to its fetch, many at a time; revlog_slice_checked has their outcome. */
-MUST err revlog_check_soon(const struct revlog *self, uint64_t seq, struct revlog_fault *fault);
+err revlog_check_soon(const struct revlog *self, uint64_t seq, struct revlog_fault *fault);
 /* Adds a change that will soon be read to the slice's fetch, if it is cold. That is a miss
  * only if the fetch is full. Fails: as revlog_row. */
-MUST err revlog_prefetch(const struct revlog *self, uint64_t seq);
+err revlog_prefetch(const struct revlog *self, uint64_t seq);
 /* For a step of revlog_slice_look_ahead: the same, whatever the outcome. */
 void revlog_expect(const struct revlog *self, uint64_t seq);
 /* Where the bytes that a slice has wanted are mapped now; widened: as by pages_widen. */
@@ -90,16 +90,16 @@ struct bytes revlog_want_place(const struct revlog *self, const struct revlog_wa
  * of twice the size nothing stays. */
 uint64_t revlog_first_cached(const struct revlog *self, uint64_t cache_bytes);
 /* Like revlog_read, without the value. Fails: ERR_NOT_FOUND; ERR_CORRUPT. */
-MUST err revlog_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
-                    struct revlog_fault *fault);
+err revlog_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
+               struct revlog_fault *fault);
 
 /* Like revlog_read, for a reader that goes through many changes in seq order. If they are not in
  * memory, they are fetched in large pieces instead of page by page. Zero *ahead at the start. */
 struct revlog_ahead {
     uintptr_t from, to; /* addresses that are resident or requested */
 };
-MUST err revlog_read_ahead(const struct revlog *self, uint64_t seq, struct revlog_ahead *ahead,
-                           struct mvcc_record *ret_record, struct revlog_fault *fault);
+err revlog_read_ahead(const struct revlog *self, uint64_t seq, struct revlog_ahead *ahead,
+                      struct mvcc_record *ret_record, struct revlog_fault *fault);
 /* Whether revlog_read would get by without the disk (base/pages.h). Never waits for it. */
 bool revlog_is_resident(const struct revlog *self, uint64_t seq, uint64_t now_ms);
 /* The mapped bytes of a change, unread and unchecked. Empty if no segment has a row for it. */
@@ -108,8 +108,8 @@ struct bytes revlog_place(const struct revlog *self, uint64_t seq);
 /* The greatest seq whose main <= revision and that is still there; 0 where none is. Binary search
  * over the tail, then over the rows, of which those that the answer rests on are checked. Only seqs
  * <= max_seq are looked at. Fails: ERR_CORRUPT. */
-MUST err revlog_find_revision(const struct revlog *self, int64_t revision, uint64_t max_seq,
-                              uint64_t *ret_seq, struct revlog_fault *fault);
+err revlog_find_revision(const struct revlog *self, int64_t revision, uint64_t max_seq,
+                         uint64_t *ret_seq, struct revlog_fault *fault);
 /* The greatest seq that segments hold. */
 uint64_t revlog_written_seq(const struct revlog *self);
 
@@ -130,19 +130,19 @@ struct revlog_rows {
 void revlog_rows_begin(struct revlog_rows *self, const struct revlog *log, uint64_t from,
                        uint64_t to);
 /* *ret_found false: the end; then *ret_row is untouched. Fails: ERR_CORRUPT. */
-MUST err revlog_rows_next(struct revlog_rows *self, struct revlog_row *ret_row, bool *ret_found,
-                          struct revlog_fault *fault);
+err revlog_rows_next(struct revlog_rows *self, struct revlog_row *ret_row, bool *ret_found,
+                     struct revlog_fault *fault);
 
 /* Core: marks a change that no revision at or above the floor needs, unless it is dropped already.
  * Changes that are only in the tail are never marked, because the floor is <= synced.
  * Fails: ERR_CORRUPT. */
-MUST err revlog_mark_dead(struct revlog *self, uint64_t seq, struct revlog_fault *fault);
+err revlog_mark_dead(struct revlog *self, uint64_t seq, struct revlog_fault *fault);
 /* Core: the bytes that this call has freed since the log was opened. */
 uint64_t revlog_marked_bytes(const struct revlog *self);
 /* Like revlog_row, but ignores the tail, which may still hold a change that cleaning has dropped.
  */
-MUST err revlog_written_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
-                            struct revlog_fault *fault);
+err revlog_written_row(const struct revlog *self, uint64_t seq, struct revlog_row *ret_row,
+                       struct revlog_fault *fault);
 bool revlog_is_dead(const struct revlog *self, uint64_t seq);
 void revlog_sizes(const struct revlog *self, struct revlog_sizes *ret_sizes);
 

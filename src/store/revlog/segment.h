@@ -67,7 +67,7 @@ struct segment_owner {
     uint64_t member_id;
 };
 /* From the first bytes of a segment file. Fails: ERR_CORRUPT. */
-MUST err segment_owner_read(struct bytes head, struct segment_owner *ret_owner);
+err segment_owner_read(struct bytes head, struct segment_owner *ret_owner);
 
 struct segment_name {
     uint64_t first;
@@ -90,8 +90,8 @@ struct segment_row {
     int64_t main;
     uint64_t prev_kind;
 };
-_Static_assert(sizeof(struct segment_row) == 32, "as it lies in the file");
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "rows are read in place");
+static_assert(sizeof(struct segment_row) == 32, "as it lies in the file");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "rows are read in place");
 
 #define SEGMENT_KINDS (MVCC_BUCKET_DELETE + 1) /* for arrays by enum mvcc_kind */
 
@@ -188,7 +188,7 @@ static inline uint64_t segment_row_seq(const struct segment *self, uint32_t i)
 /* Call before reading the rows [from, to), as far as they exist. Fails: ERR_AGAIN (slice.h).
  * The three searches below give an arbitrary result after a miss. The caller finds that out when it
  * touches the row that they have found. */
-MUST err segment_rows_touch(const struct segment *self, uint32_t from, uint32_t to);
+err segment_rows_touch(const struct segment *self, uint32_t from, uint32_t to);
 /* The main of row i, unchecked. */
 int64_t segment_row_probe(const struct segment *self, uint32_t i);
 /* The first row with seq >= the given one; row count where none is. */
@@ -198,21 +198,19 @@ uint32_t segment_row_find_main(const struct segment *self, int64_t revision);
 /* Checks the group that holds row i of a sealed segment (an open segment's rows are on the heap).
  * The first call for a page checks the whole page, and keeps a checksum for each of its groups.
  * Fails: ERR_CORRUPT. */
-MUST err segment_row_check(const struct segment *self, uint32_t i);
+err segment_row_check(const struct segment *self, uint32_t i);
 /* Checks the rows i - 1 and i, as far as they exist. A search that ends at i is right if they are.
  * Fails: ERR_CORRUPT, with the damaged row in *ret_row. */
-MUST err segment_row_check_around(const struct segment *self, uint32_t i, uint32_t *ret_row);
+err segment_row_check_around(const struct segment *self, uint32_t i, uint32_t *ret_row);
 /* Checks whole pages of a sealed segment's rows, from page number `first` on, that were read from
  * the file instead of the mapping, and keeps the checksums of their groups.
  * Fails: ERR_CORRUPT. */
-MUST err segment_row_check_pages(const struct segment *self, uint32_t first, struct bytes pages);
+err segment_row_check_pages(const struct segment *self, uint32_t first, struct bytes pages);
 /* Reads the record of row i and checks it against the row, which thus needs no check of its own.
  * Fails: ERR_CORRUPT. */
-MUST err segment_record_read(const struct segment *self, uint32_t i,
-                             struct mvcc_record *ret_record);
+err segment_record_read(const struct segment *self, uint32_t i, struct mvcc_record *ret_record);
 /* The same but for the blob's checksum (mvcc_record_peek). */
-MUST err segment_record_peek(const struct segment *self, uint32_t i,
-                             struct mvcc_record *ret_record);
+err segment_record_peek(const struct segment *self, uint32_t i, struct mvcc_record *ret_record);
 
 /* After a check of row i or of its record has failed: which of the two files is damaged, and where.
  */
@@ -234,9 +232,9 @@ bool segment_mark_dead(const struct segment *self, uint32_t row);
  * (NULL: none is dead). Checked here: both headers, names, sizes; pages and records when they are
  * read. One count, the caller's.
  * Fails: ERR_CORRUPT; ERR_MISMATCH if a file belongs to another store. */
-MUST err segment_open_sealed(struct segment_name name, struct segment_owner owner, struct bytes map,
-                             struct bytes row_map, struct segment_dead *dead,
-                             struct segment **ret_segment);
+err segment_open_sealed(struct segment_name name, struct segment_owner owner, struct bytes map,
+                        struct bytes row_map, struct segment_dead *dead,
+                        struct segment **ret_segment);
 /* Frees the object and its own memory (dead bits unless handed on), not the mappings. */
 void segment_free(struct segment *self);
 void segment_unref(struct segment *self);

@@ -19,7 +19,7 @@ struct segment_header {
 
 void segment_header_encode(const struct segment_header *self, uint8_t out[SEGMENT_HEADER_BYTES]);
 /* Fails: ERR_CORRUPT, also where map is shorter than a header. */
-MUST err segment_header_decode(struct bytes map, struct segment_header *ret_header);
+err segment_header_decode(struct bytes map, struct segment_header *ret_header);
 
 void segment_row_make(const struct mvcc_record *record, uint64_t first, uint64_t offset,
                       struct segment_row *ret_row);

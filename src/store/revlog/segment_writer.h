@@ -33,8 +33,10 @@ void segment_writer_begin(struct segment_writer *self, struct segment_name name,
                           struct segment_owner owner, uint64_t synced, uint64_t nonce,
                           struct bytes map);
 /* Plans one record. False if there is no room: then nothing is planned. */
-MUST bool segment_writer_record(struct segment_writer *self, const struct mvcc_record *record);
-MUST bool segment_writer_frame(struct segment_writer *self, const struct mvcc_frame *frame);
+[[nodiscard]] bool segment_writer_record(struct segment_writer *self,
+                                         const struct mvcc_record *record);
+[[nodiscard]] bool segment_writer_frame(struct segment_writer *self,
+                                        const struct mvcc_frame *frame);
 /* The bytes to write at out_offset; empty where nothing is planned. Lent until the next call. */
 struct bytes segment_writer_planned(const struct segment_writer *self);
 /* Call once the planned bytes are in the file. Shows their rows to readers. */
@@ -74,7 +76,7 @@ struct segment_fault {
  * On success the rows up to the last frame are shown, and the writer is ready to append at
  * frame_end (for a sealed segment only the rows are of use).
  * Fails: ERR_CORRUPT with *ret_fault; ERR_MISMATCH if it belongs to another store. */
-MUST err segment_writer_scan(struct segment_writer *self, struct segment_name name,
-                             struct segment_owner owner, uint64_t synced, struct bytes bytes,
-                             struct bytes map, struct segment_scan *ret_scan,
-                             struct segment_fault *ret_fault);
+err segment_writer_scan(struct segment_writer *self, struct segment_name name,
+                        struct segment_owner owner, uint64_t synced, struct bytes bytes,
+                        struct bytes map, struct segment_scan *ret_scan,
+                        struct segment_fault *ret_fault);

@@ -14,7 +14,7 @@
 /* Bounds a look ahead that finds little to fetch. */
 #define AHEAD_STEPS 1024
 
-static _Thread_local struct revlog_slice *current;
+static thread_local struct revlog_slice *current;
 
 void revlog_slice_begin(struct revlog_slice *self, struct revlog_reader *reader,
                         const struct revlog *log, unsigned *budget, uint64_t now_ms)

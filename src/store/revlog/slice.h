@@ -85,7 +85,7 @@ struct revlog_slice {
 void revlog_slice_begin(struct revlog_slice *self, struct revlog_reader *reader,
                         const struct revlog *log, unsigned *budget, uint64_t now_ms);
 /* Starts the fetch, if one is needed. Returns the work's outcome, with OK for ERR_AGAIN. */
-MUST err revlog_slice_end(struct revlog_slice *self, err outcome);
+err revlog_slice_end(struct revlog_slice *self, err outcome);
 
 /* ── Of the thread's current slice; harmless without one ── */
 
@@ -94,7 +94,7 @@ void revlog_slice_charge(size_t bytes);
 bool revlog_slice_is_spent(void);
 /* The outcome of all revlog_check_soon so far.
  * Fails: ERR_AGAIN if some are still to be made; ERR_CORRUPT. */
-MUST err revlog_slice_checked(void);
+err revlog_slice_checked(void);
 /* Does nothing, except after a miss. Then calls `step` until it returns false or the fetch is full.
  * Each step tries one of the job's next reads, changes nothing of the job, and ignores errors. The
  * first miss of each step is added to the fetch. */
@@ -105,10 +105,10 @@ void revlog_slice_withdraw(void);
 /* ── For the reads of this folder. `part` lies in one of the segment's two mappings. ── */
 
 /* Call before touching `part`. A miss fetches ahead_bytes more. Fails: ERR_AGAIN. */
-MUST err revlog_slice_touch(const struct segment *segment, struct bytes part, size_t ahead_bytes);
+err revlog_slice_touch(const struct segment *segment, struct bytes part, size_t ahead_bytes);
 /* Adds `part` to the fetch if it is cold, without a miss, and sets *ret_added. If it is not cold or
  * the fetch is full, this is revlog_slice_touch. */
-MUST err revlog_slice_want(const struct segment *segment, struct bytes part, uint64_t check_seq,
-                           bool *ret_added);
+err revlog_slice_want(const struct segment *segment, struct bytes part, uint64_t check_seq,
+                      bool *ret_added);
 /* Whether misses are noticed, so that the thread need not read ahead by itself. */
 bool revlog_slice_fetches(void);

@@ -12,7 +12,7 @@
 #define DIR_CHUNKS_FIRST 64
 #define TRIM_STEPS_MAX   65536 /* a call stays far below a millisecond; the next one goes on */
 #define TRIM_STEPS_EACH  8     /* by each append, so that what trim left is made up for */
-#define GAPS_MAX         256 /* the tail is full from here on, because readers search them in turn */
+#define GAPS_MAX 256 /* the tail is full from here on, because readers search them in turn */
 
 struct chunk {
     struct epoch_item retired;

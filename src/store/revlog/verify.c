@@ -85,7 +85,7 @@ static bool page_crcs_are_good(struct bytes crcs)
 err verify_rows_item(const struct segment *segment, uint64_t offset, struct bytes rest,
                      size_t *ret_len)
 {
-    _Static_assert(SEGMENT_ROW_HEADER_BYTES == SEGMENT_ROW_PAGE_BYTES, "the header is one page");
+    static_assert(SEGMENT_ROW_HEADER_BYTES == SEGMENT_ROW_PAGE_BYTES, "the header is one page");
     uint32_t pages =
         (segment_row_count(segment) + SEGMENT_ROWS_PER_PAGE - 1) / SEGMENT_ROWS_PER_PAGE;
     uint32_t number = (uint32_t)(offset / SEGMENT_ROW_PAGE_BYTES);

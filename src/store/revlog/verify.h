@@ -14,9 +14,9 @@ struct verify_walk {
 };
 
 /* Of the .seg file: its header, a record or a frame. Items must come in order. */
-MUST err verify_segment_item(const struct segment *segment, struct verify_walk *walk,
-                             uint64_t offset, struct bytes rest, size_t *ret_len);
+err verify_segment_item(const struct segment *segment, struct verify_walk *walk, uint64_t offset,
+                        struct bytes rest, size_t *ret_len);
 bool verify_walk_is_over(const struct segment *segment, const struct verify_walk *walk);
 /* Of the .row file: its header, a page of rows, or the checksums of the pages. */
-MUST err verify_rows_item(const struct segment *segment, uint64_t offset, struct bytes rest,
-                          size_t *ret_len);
+err verify_rows_item(const struct segment *segment, uint64_t offset, struct bytes rest,
+                     size_t *ret_len);

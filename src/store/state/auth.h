@@ -11,10 +11,10 @@
 
 /* The result is a copy in the arena.
  * Fails: ERR_USER_NOT_FOUND or ERR_ROLE_NOT_FOUND; ERR_CORRUPT if the record cannot be read. */
-MUST err auth_read_user(const struct mvcc_view *view, struct bytes name, struct arena *arena,
-                        Authpb__User **ret_user);
-MUST err auth_read_role(const struct mvcc_view *view, struct bytes name, struct arena *arena,
-                        Authpb__Role **ret_role);
+err auth_read_user(const struct mvcc_view *view, struct bytes name, struct arena *arena,
+                   Authpb__User **ret_user);
+err auth_read_role(const struct mvcc_view *view, struct bytes name, struct arena *arena,
+                   Authpb__Role **ret_role);
 
 /* Replaces *name by the next name in the bucket, copied into the arena. Start with BYTES_NONE.
  * Returns false after the last name. */

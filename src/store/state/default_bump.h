@@ -5,7 +5,6 @@
  * Thread: any.  Owns: nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DEFAULT_BUMP  INT64_C(1000000000)

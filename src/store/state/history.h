@@ -99,7 +99,7 @@ bool history_dispute(struct history *self, const struct history *other);
 /* Returns text. */
 const char *history_format(const struct history *self, char text[HISTORY_TEXT_BYTES]);
 /* Fails: ERR_SYNTAX. */
-MUST err history_parse(struct bytes text, struct history *ret_history);
+err history_parse(struct bytes text, struct history *ret_history);
 /* For people: "history 5f3a09c1d2e4b687 up to entry 120 of term 3". Returns text. */
 const char *history_describe(const struct history *self, char text[HISTORY_TEXT_BYTES]);
 

@@ -29,7 +29,7 @@ uint64_t cluster_id_of(const uint64_t *ids, size_t id_count);
 /* Lower hex without padding, as everywhere in etcd's texts; returns text. */
 const char *id_text(uint64_t id, char text[ID_TEXT_MAX]);
 /* Reads 1 to 16 hex digits of either case and nothing else. Fails: ERR_SYNTAX. */
-MUST err id_parse(struct bytes text, uint64_t *ret_id);
+err id_parse(struct bytes text, uint64_t *ret_id);
 
 /* Gives out request ids; each thread takes a run and hands it out without sharing.
  * Thread: any. */

@@ -83,8 +83,8 @@ size_t membership_started_count(const struct membership *self);
  * use, too many learners, unknown ids, promoting what is no learner, in etcd's order.
  * Fails: ERR_MEMBER_NOT_FOUND (also an id once removed), ERR_MEMBER_EXIST, ERR_PEER_URL_EXIST,
  * ERR_TOO_MANY_LEARNERS, ERR_MEMBER_NOT_LEARNER, ERR_LIMIT. */
-MUST err membership_check(const struct membership *self, const struct member_change *change,
-                          unsigned learners_max);
+err membership_check(const struct membership *self, const struct member_change *change,
+                     unsigned learners_max);
 /* A new membership with the change done; it must have passed membership_check. */
 struct membership *membership_changed(const struct membership *self,
                                       const struct member_change *change);
@@ -104,31 +104,31 @@ struct membership *membership_with_member(const struct membership *self,
                                           const struct member *member);
 
 /* JSON of one member as buckets and contexts have it. Fails: ERR_LIMIT of the buffer. */
-MUST err member_put_json(const struct member *self, struct buf *out);
+err member_put_json(const struct member *self, struct buf *out);
 /* JSON of attributes as the v2 form of publishing has it: {"name":"n","clientURLs":["u"]}. */
-MUST err member_put_attributes_json(const struct member *self, struct buf *out);
+err member_put_attributes_json(const struct member *self, struct buf *out);
 /* JSON of raft attributes as the v2 store has it: {"peerURLs":["u"],"isLearner":true}. */
-MUST err member_put_raft_attributes_json(const struct member *self, struct buf *out);
+err member_put_raft_attributes_json(const struct member *self, struct buf *out);
 /* Reads any of these forms; texts lie in the arena. Unknown keys are passed over,
  * what is absent is empty. *ret_promote: "isPromote" was true.
  * Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err member_parse_json(struct bytes json, struct arena *arena, struct member *ret_member,
-                           bool *ret_promote);
+err member_parse_json(struct bytes json, struct arena *arena, struct member *ret_member,
+                      bool *ret_promote);
 
 /* JSON of a promotion's context: {"id":N,"peerURLs":null,"isPromote":true}. */
-MUST err member_put_promotion_json(uint64_t id, struct buf *out);
+err member_put_promotion_json(uint64_t id, struct buf *out);
 /* Bucket cluster, key downgrade: {"target-version":"3.6.0","enabled":true}; major 0: none.
  * Fails: ERR_LIMIT of the buffer; reading: ERR_SYNTAX, ERR_LIMIT. */
-MUST err downgrade_put_json(struct cluster_version target, struct buf *out);
-MUST err downgrade_parse_json(struct bytes json, struct cluster_version *ret_target);
+err downgrade_put_json(struct cluster_version target, struct buf *out);
+err downgrade_parse_json(struct bytes json, struct cluster_version *ret_target);
 
 /* --initial-cluster: name=url pairs, a name may repeat; ids from the token; ascending ids.
  * Fails: ERR_SYNTAX (no =, empty name or URL), ERR_EXISTS (one URL twice), ERR_LIMIT. */
-MUST err membership_parse_initial(struct bytes text, struct bytes token,
-                                  struct membership **ret_membership);
+err membership_parse_initial(struct bytes text, struct bytes token,
+                             struct membership **ret_membership);
 
 /* X.Y.Z or X.Y, digits only. Fails: ERR_SYNTAX. */
-MUST err cluster_version_parse(struct bytes text, struct cluster_version *ret_version);
+err cluster_version_parse(struct bytes text, struct cluster_version *ret_version);
 #define CLUSTER_VERSION_TEXT_MAX 16
 /* "3.7.0"; "not_decided" before one is set. Returns text. */
 const char *cluster_version_text(struct cluster_version self, char text[CLUSTER_VERSION_TEXT_MAX]);

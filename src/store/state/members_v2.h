@@ -27,9 +27,9 @@ struct mvcc_view;
 
 /* Appends. `tree` is the view that holds the v2 tree; NULL: no tree. Fails: ERR_LIMIT of the
  * buffer. */
-MUST err membership_put_v2_store(const struct membership *self, const struct mvcc_view *tree,
-                                 struct buf *out);
+err membership_put_v2_store(const struct membership *self, const struct mvcc_view *tree,
+                            struct buf *out);
 /* Fails: ERR_SYNTAX (also where a member has no peer URL: nobody could reach it), ERR_LIMIT. */
-MUST err membership_parse_v2_store(struct bytes json, struct membership **ret_membership);
+err membership_parse_v2_store(struct bytes json, struct membership **ret_membership);
 /* Puts the tree into an open store that has none. Fails: ERR_SYNTAX, ERR_LIMIT. */
-MUST err v2_store_load_tree(struct bytes json, struct mvcc_store *store);
+err v2_store_load_tree(struct bytes json, struct mvcc_store *store);

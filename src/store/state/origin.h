@@ -32,8 +32,7 @@ struct origin origin_empty(void);
 /* Of a member that is restored from the file with this --bump-revision (0: none). The file must
  * have passed bolt_file_check. Reads all of it. Memory: about 32 bytes a key.
  * Fails: ERR_CORRUPT; ERR_LIMIT if the bump is too large. */
-MUST err origin_of_file(const struct bolt_file *file, uint64_t bump_revision,
-                        struct origin *ret_origin);
+err origin_of_file(const struct bolt_file *file, uint64_t bump_revision, struct origin *ret_origin);
 
 /* True only if the two are known to differ. */
 bool origins_differ(struct origin a, struct origin b);

@@ -84,8 +84,8 @@ struct bytes request_compaction(struct arena *arena, uint64_t request_id, int64_
  * the arena. `field` is the field of InternalRaftRequest that takes them (4 put, 5 delete_range,
  * 6 txn, ...).
  * Fails: ERR_SYNTAX (malformed, bad UTF-8, too deep, unknown field number). */
-MUST err state_request_canonical(unsigned field, struct bytes raw, struct arena *arena,
-                                 struct bytes *ret_canonical);
+err state_request_canonical(unsigned field, struct bytes raw, struct arena *arena,
+                            struct bytes *ret_canonical);
 /* InternalRaftRequest{header{ID}, field: body} around canonical body bytes: the length, and the
  * writing of exactly that many bytes. Field order is ascending: the header (100) follows bodies
  * below 100 and precedes those above. */

@@ -115,7 +115,7 @@ static size_t put_ids(char *text, size_t at, const struct membership *members, b
 
 static struct bytes conf_state_json(const struct membership *members, char text[FACT_BYTES_MAX])
 {
-    _Static_assert(MEMBERS_MAX * 21 + 64 < FACT_BYTES_MAX, "ids have at most 20 digits");
+    static_assert(MEMBERS_MAX * 21 + 64 < FACT_BYTES_MAX, "ids have at most 20 digits");
     size_t at = (size_t)snprintf(text, FACT_BYTES_MAX, "{");
     at = put_ids(text, at, members, false);
     at = put_ids(text, at, members, true);
@@ -172,18 +172,14 @@ err snapshot_source_new(const struct snapshot_moment *moment, struct mvcc_pins *
     struct snapshot_source *self = calloc(1, sizeof(*self));
     CHECK(self);
     mvcc_dump_init(&self->dump, moment->view);
-    err e = mvcc_pin_take(pins, self->dump.pin_seq, now_ms, &self->pin);
-    if (e.code) {
-        mvcc_dump_done(&self->dump);
-        free(self);
-        return e;
-    }
+    mvcc_pin_take(pins, self->dump.pin_seq, now_ms, &self->pin);
     mvcc_pin_name(pins, &self->pin, moment->reader);
     self->pins = pins;
     self->expected_bytes = moment->in_use_bytes;
     self->index = moment->index;
     self->term = moment->term;
     self->omits_bumps = moment->omits_bumps;
+    err e = OK;
     for (unsigned i = 0; i < BUCKET_COUNT; i++) {
         if (buckets[i] == MVCC_BUCKET_META)
             e = put_meta(self, moment);

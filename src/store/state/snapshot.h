@@ -35,29 +35,29 @@ struct snapshot_moment {
     bool omits_bumps;      /* of a stream: as in snapshot_load */
 };
 
-/* Fails: ERR_LIMIT if there is no free pin, or if the v2 tree is above 2 GiB. */
-MUST err snapshot_source_new(const struct snapshot_moment *moment, struct mvcc_pins *pins,
-                             uint64_t now_ms, struct snapshot_source **ret_source);
+/* Fails: ERR_LIMIT if the v2 tree is above 2 GiB. */
+err snapshot_source_new(const struct snapshot_moment *moment, struct mvcc_pins *pins,
+                        uint64_t now_ms, struct snapshot_source **ret_source);
 /* NULL is legal. */
 void snapshot_source_free(struct snapshot_source *self);
 
 /* First pass: at most *budget changes, which it counts down. view: the newest.
  * Fails: ERR_TIMEOUT (too slow: the pin was broken), ERR_CORRUPT, ERR_LIMIT (an
  * entry that the format cannot hold). */
-MUST err snapshot_source_measure(struct snapshot_source *self, const struct mvcc_view *view,
-                                 uint64_t now_ms, unsigned *budget, bool *ret_done);
+err snapshot_source_measure(struct snapshot_source *self, const struct mvcc_view *view,
+                            uint64_t now_ms, unsigned *budget, bool *ret_done);
 /* Of the file, once measured; without the digest that follows it in saved files. */
 uint64_t snapshot_source_bytes(const struct snapshot_source *self);
 /* Second pass: appends pages to out until it holds `enough` bytes (one leaf more at most),
  * or *budget changes are used up. *ret_end: all of the file was given. Fails: as measure. */
-MUST err snapshot_source_read(struct snapshot_source *self, const struct mvcc_view *view,
-                              uint64_t now_ms, unsigned *budget, size_t enough, struct buf *out,
-                              bool *ret_end);
+err snapshot_source_read(struct snapshot_source *self, const struct mvcc_view *view,
+                         uint64_t now_ms, unsigned *budget, size_t enough, struct buf *out,
+                         bool *ret_end);
 /* In place of measure and read: the same contents as a stream (snapshot_stream.h), in one pass and
  * without a digest. */
-MUST err snapshot_source_stream(struct snapshot_source *self, const struct mvcc_view *view,
-                                uint64_t now_ms, unsigned *budget, size_t enough, struct buf *out,
-                                bool *ret_end);
+err snapshot_source_stream(struct snapshot_source *self, const struct mvcc_view *view,
+                           uint64_t now_ms, unsigned *budget, size_t enough, struct buf *out,
+                           bool *ret_end);
 /* Of all bytes of a backup, once they were read. */
 void snapshot_source_digest(const struct snapshot_source *self,
                             uint8_t ret_digest[SNAPSHOT_DIGEST_BYTES]);

@@ -163,7 +163,7 @@ static const enum mvcc_bucket buckets[] = {
     MVCC_BUCKET_KEY,
 };
 #define BUCKET_COUNT (sizeof(buckets) / sizeof(buckets[0]))
-_Static_assert(BUCKET_COUNT == MVCC_BUCKET_COUNT, "all of them");
+static_assert(BUCKET_COUNT == MVCC_BUCKET_COUNT, "all of them");
 
 void snapshot_load_begin(struct snapshot_load *self, const struct bolt_file *file)
 {
@@ -254,7 +254,7 @@ static err load_open(struct snapshot_load *self, bool *ret_found, struct bolt_fa
 err snapshot_load_run(struct snapshot_load *self, struct mvcc_store *store, unsigned *budget,
                       bool *ret_done, struct bolt_fault *fault)
 {
-    while (self->bucket<BUCKET_COUNT && * budget> 0) {
+    while (self->bucket < BUCKET_COUNT && *budget > 0) {
         struct bytes key, value;
         bool found = true;
         --*budget;

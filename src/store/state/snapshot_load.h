@@ -36,8 +36,8 @@ struct snapshot_facts {
 };
 
 /* The bytes in *ret_facts point into the file. */
-MUST err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret_facts,
-                             struct bolt_fault *fault);
+err snapshot_facts_read(const struct bolt_file *file, struct snapshot_facts *ret_facts,
+                        struct bolt_fault *fault);
 /* Whether authentication is on. Safe in a file that is not checked; damage counts as off. */
 bool snapshot_has_auth(const struct bolt_file *file);
 /* The revision of the bump that ends the file, if its compaction is still to come; else 0. That
@@ -46,8 +46,8 @@ int64_t snapshot_pending_bump(const struct bolt_file *file, const struct snapsho
 /* For a snapshot that comes entry by entry, and is said to be of this index.
  * Fails: ERR_CORRUPT if the entry is a malformed fact or names a later index; ERR_UNSUPPORTED if it
  * names a version that is too new. */
-MUST err snapshot_facts_check_entry(enum mvcc_bucket bucket, struct bytes key, struct bytes value,
-                                    uint64_t index);
+err snapshot_facts_check_entry(enum mvcc_bucket bucket, struct bytes key, struct bytes value,
+                               uint64_t index);
 
 struct snapshot_load {
     bool without_members; /* members and members_removed stay empty; set after begin */
@@ -70,10 +70,10 @@ struct snapshot_load {
 
 void snapshot_load_begin(struct snapshot_load *self, const struct bolt_file *file);
 /* Puts at most *budget entries into the store, and counts them down. */
-MUST err snapshot_load_run(struct snapshot_load *self, struct mvcc_store *store, unsigned *budget,
-                           bool *ret_done, struct bolt_fault *fault);
+err snapshot_load_run(struct snapshot_load *self, struct mvcc_store *store, unsigned *budget,
+                      bool *ret_done, struct bolt_fault *fault);
 /* For a load without_members: puts these in their place, with their version if they have one. */
-MUST err snapshot_load_members(const struct membership *members, struct mvcc_store *store);
+err snapshot_load_members(const struct membership *members, struct mvcc_store *store);
 /* One entry of a small bucket, unless it is among those that are not taken over. */
-MUST err snapshot_load_small(struct mvcc_store *store, enum mvcc_bucket bucket, struct bytes key,
-                             struct bytes value);
+err snapshot_load_small(struct mvcc_store *store, enum mvcc_bucket bucket, struct bytes key,
+                        struct bytes value);

@@ -18,8 +18,8 @@
 #define SNAPSHOT_STREAM_HEAD_BYTES 16
 
 /* These append to `out`. Fail: ERR_LIMIT. */
-MUST err snapshot_stream_put_head(struct buf *out, uint64_t expected_bytes);
-MUST err snapshot_stream_put(struct buf *out, const struct mvcc_record *record);
+err snapshot_stream_put_head(struct buf *out, uint64_t expected_bytes);
+err snapshot_stream_put(struct buf *out, const struct mvcc_record *record);
 
 /* Whether these first bytes of a snapshot hold the head of a stream. */
 bool snapshot_stream_begins(struct bytes first, uint64_t *ret_expected_bytes);
@@ -45,4 +45,4 @@ struct snapshot_stream {
 void snapshot_stream_done(struct snapshot_stream *self);
 /* Takes the bytes after the head, in pieces of any size.
  * Fails: ERR_CORRUPT; ERR_UNSUPPORTED for data of a newer version; as `import`. */
-MUST err snapshot_stream_feed(struct snapshot_stream *self, struct bytes piece);
+err snapshot_stream_feed(struct snapshot_stream *self, struct bytes piece);

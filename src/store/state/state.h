@@ -117,7 +117,7 @@ struct state_config {
 /* Loads the small buckets (members, removed members, cluster version, alarms, leases) from the
  * store, and finds each key's lease.
  * Fails: ERR_CORRUPT if a bucket does not parse; the caller then keeps the store. */
-MUST err state_new(const struct state_config *config, struct state **ret_state);
+err state_new(const struct state_config *config, struct state **ret_state);
 void state_free(struct state *self);
 /* As state_free, but the store is the caller's again. */
 void state_free_keeping_store(struct state *self);
@@ -137,7 +137,7 @@ bool state_is_busy(const struct state *self);
 /* Applies about *budget (> 0) operations of the entry and subtracts them from it. Sets *ret_done
  * when the entry is done. Fails: ERR_CORRUPT if stored bytes are damaged; this member must then
  * stop. */
-MUST err state_run(struct state *self, unsigned *budget, bool *ret_done);
+err state_run(struct state *self, unsigned *budget, bool *ret_done);
 /* Instead of state_run: applies the entry only if it changes what etcd up to 3.5 does not keep
  * reliably in its backend file, which are the members, the cluster version and the v2 tree. */
 void state_run_outside_backend(struct state *self);
@@ -153,11 +153,11 @@ enum state_conf_type {
     STATE_CONF_UPDATE,
     STATE_CONF_ADD_LEARNER
 };
-MUST err state_apply_conf_change(struct state *self, enum state_conf_type type, uint64_t node_id,
-                                 struct bytes context);
+err state_apply_conf_change(struct state *self, enum state_conf_type type, uint64_t node_id,
+                            struct bytes context);
 /* What such an entry asks for; its texts lie in the arena. Fails: as member_parse_json. */
-MUST err state_conf_change_read(enum state_conf_type type, uint64_t node_id, struct bytes context,
-                                struct arena *arena, struct member_change *ret_change);
+err state_conf_change_read(enum state_conf_type type, uint64_t node_id, struct bytes context,
+                           struct arena *arena, struct member_change *ret_change);
 
 /* Makes everything applied so far visible, and returns the store's new view. Not legal while
  * state_is_busy. Swap every pointer to the old view before calling state_retire, which frees what

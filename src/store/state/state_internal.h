@@ -75,18 +75,17 @@ void state_set_attributes(struct state *self, uint64_t id, const char *name,
                           struct text_list client_urls);
 void state_set_version(struct state *self, struct bytes text);
 void state_set_downgrade(struct state *self, bool enabled, const char *target);
-MUST err state_load_members(struct state *self);
+err state_load_members(struct state *self);
 
 /* --- what every operation asks and says (entry.c) ----------------------------------------- */
 
 /* The check before any write: fails if an alarm forbids it, CORRUPT first. */
-MUST err state_check_alarms(const struct state *self, int64_t cost);
+err state_check_alarms(const struct state *self, int64_t cost);
 /* Judges the author of the entry in progress. Fails: as auth_decide. */
-MUST err state_check_caller(struct state *self, enum auth_rule rule,
-                            const ProtobufCMessage *message);
+err state_check_caller(struct state *self, enum auth_rule rule, const ProtobufCMessage *message);
 /* Both checks, in the order in which etcd makes them. */
-MUST err state_check_write(struct state *self, int64_t cost, enum auth_rule rule,
-                           const ProtobufCMessage *message);
+err state_check_write(struct state *self, int64_t cost, enum auth_rule rule,
+                      const ProtobufCMessage *message);
 /* The entry in progress has done what it was to do. */
 void state_finish(struct state *self, int64_t revision);
 /* A put or a deletion changed the key: detaches it from its old lease and attaches it to
@@ -104,18 +103,18 @@ bool state_lease_revoke_is_long(const struct state *self,
                                 const Etcdserverpb__LeaseRevokeRequest *request);
 void state_apply_lease_checkpoint(struct state *self,
                                   const Etcdserverpb__LeaseCheckpointRequest *request);
-MUST err state_load_leases(struct state *self);
+err state_load_leases(struct state *self);
 
 /* --- authentication (auth.c) --------------------------------------------------------------- */
 
-MUST err state_load_auth(struct state *self);
+err state_load_auth(struct state *self);
 /* Applies the entry in progress if it is a request of the Auth service. Fails: ERR_CORRUPT. */
-MUST err state_apply_auth(struct state *self, unsigned *budget, bool *ret_done);
+err state_apply_auth(struct state *self, unsigned *budget, bool *ret_done);
 
 /* --- alarms ------------------------------------------------------------------------------ */
 
 void state_retire_alarms(struct state *self);
-MUST err state_load_alarms(struct state *self);
+err state_load_alarms(struct state *self);
 void state_apply_alarm(struct state *self, const Etcdserverpb__AlarmRequest *request);
 
 /* auth_disputes.c. For a transaction that state_check_write has refused, and for a permission with

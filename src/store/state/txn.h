@@ -68,7 +68,7 @@ void txn_init_read(struct txn_run *self, struct arena *arena,
 void txn_pause(struct txn_run *self);
 /* Fails: ERR_CORRUPT: this member must stop; ERR_AGAIN (revlog/slice.h): call again.
  * self->error is the answer to the request. */
-MUST err txn_step(struct txn_run *self, unsigned *budget, bool *ret_done);
+err txn_step(struct txn_run *self, unsigned *budget, bool *ret_done);
 /* Does a compare or a deletion span more than one key, or is a txn nested? */
 bool txn_is_long(const Etcdserverpb__TxnRequest *request);
 /* Gives back what an unfinished run holds; the store is at its end too. */

@@ -44,10 +44,10 @@ struct v2_account {
 bool v2_names_hold(struct v2_names names, const char *name);
 
 /* Fails: ERR_SYNTAX, ERR_TORN, ERR_LIMIT. */
-MUST err v2_account_parse(enum v2_account_kind kind, struct bytes json, struct arena *arena,
-                          struct v2_account *ret_account);
+err v2_account_parse(enum v2_account_kind kind, struct bytes json, struct arena *arena,
+                     struct v2_account *ret_account);
 /* Appends name, password and `held` as JSON. Fails: ERR_LIMIT. */
-MUST err v2_account_write(const struct v2_account *self, struct buf *out);
+err v2_account_write(const struct v2_account *self, struct buf *out);
 /* Gives the user root the role root, which that user cannot lose. */
 void v2_account_complete(struct v2_account *self, struct arena *arena);
 /* A role that may read and write every path. */
@@ -58,7 +58,7 @@ struct bytes v2_account_key(struct arena *arena, enum v2_account_kind kind, cons
 bool v2_account_find_in_tree(const struct mvcc_view *view, struct bytes key,
                              struct v2_tree_node *ret_node);
 /* The role root always exists. Fails: ERR_NOT_FOUND; any other error if it cannot be read. */
-MUST err v2_account_read(const struct mvcc_view *view, enum v2_account_kind kind, const char *name,
-                         struct arena *arena, struct v2_account *ret_account);
+err v2_account_read(const struct mvcc_view *view, enum v2_account_kind kind, const char *name,
+                    struct arena *arena, struct v2_account *ret_account);
 /* A switch that cannot be read counts as enabled. */
 bool v2_auth_enabled(const struct mvcc_view *view);

@@ -12,6 +12,6 @@
 
 /* Appends the newest events, as far as the buffer's limit allows. `tree` may be NULL.
  * Fails: ERR_LIMIT. */
-MUST err v2_history_write_json(const struct mvcc_view *tree, struct buf *out);
+err v2_history_write_json(const struct mvcc_view *tree, struct buf *out);
 /* After the tree and its index have been loaded. Events that make no sense are left out. */
 void v2_history_load_json(const struct json *history, struct mvcc_store *store);

@@ -141,7 +141,7 @@ void storage_build_free(struct storage_build *self)
         return;
     build_close(self);
     if (!self->named)
-        (void)remove_unfinished(self).code;
+        (void)remove_unfinished(self);
     free(self->parent);
     free(self);
 }

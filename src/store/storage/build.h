@@ -42,33 +42,33 @@ struct storage_build_config {
 
 /* Removes what an earlier build to this index left unfinished. Fails: ERR_IO, ERR_ACCESS,
  * ERR_DISK_FULL. */
-MUST err storage_build_begin(const struct storage_build_config *config,
-                             struct storage_build **ret_build);
+err storage_build_begin(const struct storage_build_config *config,
+                        struct storage_build **ret_build);
 /* Everything in the file, which has passed bolt_file_check.
  * Fails: ERR_CORRUPT with *fault; ERR_DISK_FULL; ERR_CANCELED. */
-MUST err storage_build_load(struct storage_build *self, const struct bolt_file *file,
-                            bool without_members, struct bolt_fault *fault);
+err storage_build_load(struct storage_build *self, const struct bolt_file *file,
+                       bool without_members, struct bolt_fault *fault);
 /* In place of load, and only without_index: the next bytes of a stream (state/snapshot_stream.h).
  * *ret_is_whole: they were its last. Fails: as snapshot_stream_feed; ERR_DISK_FULL; ERR_IO. */
-MUST err storage_build_feed(struct storage_build *self, struct bytes piece, bool *ret_is_whole);
+err storage_build_feed(struct storage_build *self, struct bytes piece, bool *ret_is_whole);
 /* After load or feed: adds one change without a key at this revision, which leaves a gap before it.
  * Fails: ERR_CORRUPT if the store has reached it. */
-MUST err storage_build_skip(struct storage_build *self, int64_t revision);
+err storage_build_skip(struct storage_build *self, int64_t revision);
 /* The same, with all before it compacted, as etcd's --bump-revision with --mark-compacted. */
-MUST err storage_build_bump(struct storage_build *self, int64_t revision);
+err storage_build_bump(struct storage_build *self, int64_t revision);
 /* For what the caller imports itself. */
 struct mvcc_store *storage_build_store(struct storage_build *self);
 /* Ends the import early, for a caller that has to read the store or delete from it. From now on the
  * calls of mvcc/store.h are legal. Fails: ERR_CORRUPT. */
-MUST err storage_build_open_store(struct storage_build *self);
+err storage_build_open_store(struct storage_build *self);
 struct epoch *storage_build_epoch(struct storage_build *self);
 /* Writes changes out if many wait in memory. Fails: ERR_DISK_FULL. */
-MUST err storage_build_spill(struct storage_build *self);
+err storage_build_spill(struct storage_build *self);
 /* Takes the entries of small buckets that the caller has replaced out of the quota's account.
  * Fails: ERR_DISK_FULL, ERR_CORRUPT. */
-MUST err storage_build_sweep(struct storage_build *self);
+err storage_build_sweep(struct storage_build *self);
 /* Closes all by a frame; conf_state is raftpb.ConfState's bytes. Only free may follow.
  * Fails: ERR_CORRUPT, ERR_DISK_FULL, ERR_IO (also where the name is taken). */
-MUST err storage_build_end(struct storage_build *self, uint64_t term, struct bytes conf_state);
+err storage_build_end(struct storage_build *self, uint64_t term, struct bytes conf_state);
 /* NULL is legal. */
 void storage_build_free(struct storage_build *self);

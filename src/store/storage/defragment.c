@@ -27,7 +27,7 @@ bool store_defragment_may_begin(const struct storage_store *self)
 void store_defragment_begin(struct storage_store *self)
 {
     if (self->is_open && self->writer.rows > 0 && !store_wants_write(self))
-        (void)seal(self).code; /* store_defragment_reach tries again */
+        (void)seal(self); /* store_defragment_reach tries again */
     self->defragment = (struct store_defragment){
         .runs = true, .number = self->defragment.number + 1, .last_seq = self->written_seq};
     self->clean.due = true;

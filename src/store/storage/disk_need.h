@@ -1,7 +1,6 @@
 /* The one estimate of the free disk space that a member needs. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STORAGE_RESERVE_INODES UINT64_C(256)

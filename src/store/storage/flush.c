@@ -180,7 +180,7 @@ static uint64_t longer_segment_bytes(const struct storage_store *self)
     uint64_t bytes = MIN(store_segment_bytes(self) * 2, SEGMENT_BYTES_LARGE);
     uint64_t free_bytes = 0;
     if (!self->disk_full && self->tail && tail_is_filling(self->tail))
-        (void)io_free_room(self->fs, self->dir, &free_bytes).code;
+        (void)io_free_room(self->fs, self->dir, &free_bytes);
     return bytes <= free_bytes / FREE_ROOM_PART ? bytes : 0;
 }
 

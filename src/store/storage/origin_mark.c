@@ -82,7 +82,7 @@ err store_history_remove(const struct io_fs *fs, const char *store_dir)
     return marker_remove(fs, store_dir, HISTORY_NAME);
 }
 
-_Static_assert((ID_DIGITS + 1) * MEMBERS_MAX < HISTORY_TEXT_BYTES, "all members fit in a line");
+static_assert((ID_DIGITS + 1) * MEMBERS_MAX < HISTORY_TEXT_BYTES, "all members fit in a line");
 
 err store_peers_ahead_read(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
                            struct member_ids *ret_peers)

@@ -20,21 +20,20 @@ struct store_mark {
 };
 
 /* Fails: ERR_NOT_FOUND; ERR_CORRUPT; ERR_ACCESS; ERR_IO. */
-MUST err store_mark_read(const struct io_fs *fs, const char *store_dir,
-                         struct store_mark *ret_mark);
+err store_mark_read(const struct io_fs *fs, const char *store_dir, struct store_mark *ret_mark);
 /* Replaces it atomically and durably. Fails: ERR_DISK_FULL; ERR_ACCESS; ERR_READ_ONLY; ERR_IO. */
-MUST err store_mark_write(const struct io_fs *fs, const char *store_dir, struct store_mark mark);
+err store_mark_write(const struct io_fs *fs, const char *store_dir, struct store_mark mark);
 
 /* Fails: as store_mark_read; ERR_MISMATCH if the file was written for another log. */
-MUST err store_history_read(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
-                            struct history *ret_history);
+err store_history_read(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                       struct history *ret_history);
 /* As store_mark_write. */
-MUST err store_history_write(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
-                             const struct history *history);
-MUST err store_history_remove(const struct io_fs *fs, const char *store_dir);
+err store_history_write(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                        const struct history *history);
+err store_history_remove(const struct io_fs *fs, const char *store_dir);
 
 /* These two fail like those of the history. */
-MUST err store_peers_ahead_read(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
-                                struct member_ids *ret_peers);
-MUST err store_peers_ahead_write(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
-                                 const struct member_ids *peers);
+err store_peers_ahead_read(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                           struct member_ids *ret_peers);
+err store_peers_ahead_write(const struct io_fs *fs, const char *store_dir, uint64_t log_id,
+                            const struct member_ids *peers);

@@ -28,15 +28,15 @@ void sorted_import_free(struct sorted_import *self);
 
 /* As snapshot_load.import. Both passes must give the same changes, and nothing else may be imported
  * from the first note to the last append. Fail: ERR_CORRUPT, as mvcc_store_import. */
-MUST err sorted_import_note(void *ctx, const struct mvcc_import *change);
-MUST err sorted_import_append(void *ctx, const struct mvcc_import *change);
+err sorted_import_note(void *ctx, const struct mvcc_import *change);
+err sorted_import_append(void *ctx, const struct mvcc_import *change);
 /* Between the passes. Fails: ERR_CANCELED once *given_up is set (may be NULL). */
-MUST err sorted_import_link(struct sorted_import *self, const atomic_bool *given_up);
+err sorted_import_link(struct sorted_import *self, const atomic_bool *given_up);
 /* In place of all three, as snapshot_stream.import. A wrong prev makes the outcome ERR_CORRUPT. */
-MUST err sorted_import_append_linked(void *ctx, const struct mvcc_import *change, uint64_t prev,
-                                     bool birth);
+err sorted_import_append_linked(void *ctx, const struct mvcc_import *change, uint64_t prev,
+                                bool birth);
 
 /* For storage_store_set_source. A source cannot fail, so the store may be used only if
  * sorted_import_outcome is OK after its last checkpoint. */
 const struct checkpoint_source *sorted_import_source(struct sorted_import *self);
-MUST err sorted_import_outcome(const struct sorted_import *self);
+err sorted_import_outcome(const struct sorted_import *self);

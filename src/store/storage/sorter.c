@@ -58,7 +58,7 @@ void sorter_free(struct sorter *self)
     if (self->map.len)
         io_unmap(self->fs, (void *)(uintptr_t)self->map.data, self->map.len);
     if (self->file.file >= 0) {
-        (void)io_unlink(self->fs, IO_CWD, self->path).code;
+        (void)io_unlink(self->fs, IO_CWD, self->path);
         io_bulk_give_back(self->fs, self->file.file);
     }
     buf_done(&self->items);

@@ -20,10 +20,10 @@ struct sorter *sorter_new(const struct io_fs *fs, const char *path, size_t run_b
 /* NULL is legal. */
 void sorter_free(struct sorter *self);
 /* Legal before the first rewind. Fails: as io_open and io_bulk_write. */
-MUST err sorter_add(struct sorter *self, struct sorter_item item);
+err sorter_add(struct sorter *self, struct sorter_item item);
 /* Goes to the first item. Fails: as sorter_add and sorter_next. */
-MUST err sorter_rewind(struct sorter *self);
+err sorter_rewind(struct sorter *self);
 /* The current item; NULL at the end. Its bytes are valid until the sorter is freed. */
 const struct sorter_item *sorter_peek(const struct sorter *self);
 /* Fails: ERR_IO if the file does not hold what was written. */
-MUST err sorter_next(struct sorter *self);
+err sorter_next(struct sorter *self);

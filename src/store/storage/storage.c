@@ -194,7 +194,7 @@ void storage_store_finish(struct storage_store *self)
     reply->status.synced_seq = self->synced_seq;
     reply->status.synced_index = self->synced_index;
     reply->status.disk_full = self->disk_full;
-    (void)io_free_room(self->fs, self->dir, &reply->status.disk_free_bytes).code;
+    (void)io_free_room(self->fs, self->dir, &reply->status.disk_free_bytes);
     store_note_free_space(reply->status.disk_free_bytes);
     mailbox_post(self->config.completions, &reply->base.node);
 }

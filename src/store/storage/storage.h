@@ -90,14 +90,13 @@ struct storage_store_recovery {
  * rest is zeroed and synced. synced_seq: what must be there (0: nothing is known from elsewhere).
  * Fails: ERR_CORRUPT, ERR_MISMATCH (another store's files) with *ret_fault; ERR_DISK_FULL;
  * ERR_ACCESS; ERR_IO. A refusal because of bad bytes changes nothing on the disk. */
-MUST err storage_store_open(const struct storage_store_config *config, uint64_t synced_seq,
-                            struct storage_store **ret_store,
-                            struct storage_store_recovery *ret_recovery,
-                            struct revlog_fault *ret_fault);
+err storage_store_open(const struct storage_store_config *config, uint64_t synced_seq,
+                       struct storage_store **ret_store,
+                       struct storage_store_recovery *ret_recovery, struct revlog_fault *ret_fault);
 /* Gets a store that was opened read_only ready to append; does nothing to any other. If the opening
  * has counted rows_rebuilt, those rows are only in memory: open the store for writing instead.
  * Fails: ERR_DISK_FULL; ERR_ACCESS; ERR_IO. */
-MUST err storage_store_prepare(struct storage_store *self);
+err storage_store_prepare(struct storage_store *self);
 /* Call when loading is done; frees the checkpoint. tail begins after the frame's seq, and is
  * borrowed until storage_store_free. */
 void storage_store_loaded(struct storage_store *self, struct tail *tail);
@@ -110,7 +109,7 @@ void storage_store_hold_cleaning(struct storage_store *self);
 /* For tests of cold reads, before start: the thread reads no values into the page cache. */
 void storage_store_skip_preload(struct storage_store *self);
 /* Starts the thread. Fails: ERR_LIMIT. */
-MUST err storage_store_start(struct storage_store *self);
+err storage_store_start(struct storage_store *self);
 /* Writes and syncs what was submitted, spends up to 300 ms on a checkpoint, and
  * joins the thread. Completions still come. Nothing happens where it was not started. */
 void storage_store_stop(struct storage_store *self);
@@ -182,7 +181,7 @@ void storage_store_keep_up(struct storage_store *self);
 
 /* For a store that is built and not run: writes and syncs what was submitted, and a checkpoint, on
  * the calling thread. Completions still come. Fails: ERR_DISK_FULL. */
-MUST err storage_store_complete(struct storage_store *self);
+err storage_store_complete(struct storage_store *self);
 
 /* Registers etcd_disk_backend_commit_duration_seconds and the like. Once, before threads start. */
 void storage_store_register_metrics(void);
@@ -203,27 +202,27 @@ void storage_store_register_metrics(void);
 const char *storage_store_name(uint64_t index, const char *suffix,
                                char name[STORAGE_STORE_NAME_BYTES]);
 /* The newest store in parent whose index is <= covered_index. Fails: ERR_NOT_FOUND; ERR_IO. */
-MUST err storage_store_find(const struct io_fs *fs, const char *parent, uint64_t covered_index,
-                            uint64_t *ret_index);
+err storage_store_find(const struct io_fs *fs, const char *parent, uint64_t covered_index,
+                       uint64_t *ret_index);
 /* Whether there is a directory of this index and suffix. Fails: ERR_IO, ERR_ACCESS. */
-MUST err storage_store_there(const struct io_fs *fs, const char *parent, uint64_t index,
-                             const char *suffix, bool *ret_there);
+err storage_store_there(const struct io_fs *fs, const char *parent, uint64_t index,
+                        const char *suffix, bool *ret_there);
 /* Durably gives a directory another suffix. An existing directory of that name is removed first.
  * Fails: ERR_NOT_FOUND; ERR_IO. */
-MUST err storage_store_rename(const struct io_fs *fs, const char *parent, uint64_t index,
-                              const char *from, const char *to);
+err storage_store_rename(const struct io_fs *fs, const char *parent, uint64_t index,
+                         const char *from, const char *to);
 /* In a container image a rename takes many steps (io_dir_move). This completes one that was
  * interrupted, and so must come before any look at the stores. Fails: as files do. */
-MUST err storage_store_finish_moves(const struct io_fs *fs, const char *parent);
+err storage_store_finish_moves(const struct io_fs *fs, const char *parent);
 /* Fails: ERR_IO. Nothing if there is none. */
-MUST err storage_store_remove(const struct io_fs *fs, const char *parent, uint64_t index,
-                              const char *suffix);
+err storage_store_remove(const struct io_fs *fs, const char *parent, uint64_t index,
+                         const char *suffix);
 /* Removes every store that has this suffix. Fails: ERR_IO. */
-MUST err storage_store_remove_all(const struct io_fs *fs, const char *parent, const char *suffix);
+err storage_store_remove_all(const struct io_fs *fs, const char *parent, const char *suffix);
 /* Removes everything in parent except the store with this index and stores set aside: other stores,
  * staged and unfinished ones, and partly received files (*.tmp). None of them may be in progress.
  * Fails: ERR_IO. */
-MUST err storage_store_remove_others(const struct io_fs *fs, const char *parent, uint64_t index);
+err storage_store_remove_others(const struct io_fs *fs, const char *parent, uint64_t index);
 
 /* What the store is doing, for a caller that runs its steps. Thread: the store's. */
 struct storage_store_activity {

@@ -234,7 +234,7 @@ struct storage_store {
 
 /* store_dirs.c */
 /* Of a store, with its files. Nothing if there is none. */
-MUST err store_dir_remove(const struct io_fs *fs, int parent, const char *name);
+err store_dir_remove(const struct io_fs *fs, int parent, const char *name);
 
 /* store_metrics.c */
 void store_note_commit(uint64_t took_ns);
@@ -268,16 +268,16 @@ static inline size_t store_slice_bytes(const struct storage_store *self)
  * other error is fatal. */
 bool store_check(struct storage_store *self, err e, const char *what, const char *file);
 /* Fails: ERR_DISK_FULL. */
-MUST err store_bulk_write(struct storage_store *self, struct io_bulk *bulk, struct bytes what,
-                          uint64_t offset, const char *name);
+err store_bulk_write(struct storage_store *self, struct io_bulk *bulk, struct bytes what,
+                     uint64_t offset, const char *name);
 /* Makes a file of its own with these bytes, synced, under name.tmp, then under its name; the
  * directory is not synced. Fails: ERR_DISK_FULL (nothing is left). */
-MUST err store_file_make(struct storage_store *self, const char *name, struct bytes what);
+err store_file_make(struct storage_store *self, const char *name, struct bytes what);
 /* The same for the row file of a segment that is to be sealed as `name`. */
-MUST err store_row_file_make(struct storage_store *self, const struct segment *rows,
-                             const struct segment_name *name);
-MUST err store_file_create(struct storage_store *self, const char *name, uint64_t allocate_bytes,
-                           int *ret_file);
+err store_row_file_make(struct storage_store *self, const struct segment *rows,
+                        const struct segment_name *name);
+err store_file_create(struct storage_store *self, const char *name, uint64_t allocate_bytes,
+                      int *ret_file);
 /* What it takes on the disk is given back by store_room_return. */
 void store_file_unlink(struct storage_store *self, const char *name);
 /* Gives back a piece. False: there is none. */
@@ -287,10 +287,9 @@ void store_rooms_drop(struct storage_store *self);
 void store_found_done(struct store_found *self);
 void store_dir_sync(struct storage_store *self);
 /* The whole file, for reading. */
-MUST err store_file_map(struct storage_store *self, const char *name, struct bytes *ret_map);
+err store_file_map(struct storage_store *self, const char *name, struct bytes *ret_map);
 /* The same for a file whose later writes the map must show. */
-MUST err store_file_map_growing(struct storage_store *self, const char *name,
-                                struct bytes *ret_map);
+err store_file_map_growing(struct storage_store *self, const char *name, struct bytes *ret_map);
 void store_unmap(struct storage_store *self, struct bytes map);
 /* Gives a segment its files, so that the core's release brings it back to us. */
 void store_files_attach(struct storage_store *self, struct segment *segment);
@@ -314,14 +313,14 @@ void store_sync_now(struct storage_store *self);
 void store_frame_again(struct storage_store *self);
 /* Seals the open segment where it has records, and opens the next with the frame in front and room
  * for so many bytes. Fails: ERR_DISK_FULL. */
-MUST err store_roll(struct storage_store *self, size_t room, const struct mvcc_frame *frame);
+err store_roll(struct storage_store *self, size_t room, const struct mvcc_frame *frame);
 /* Makes a spare where one is missing. False: none is, or none can be made now. */
 bool store_spare_make(struct storage_store *self);
 /* Removes a spare, so that other files can use its room. Returns false if there is none. */
 bool store_spare_remove(struct storage_store *self);
 /* A sealed segment over the files of this name. Fails: ERR_CORRUPT, ERR_MISMATCH, ERR_NOT_FOUND. */
-MUST err store_sealed_open(struct storage_store *self, const struct segment_name *name,
-                           struct segment_dead *dead, struct segment **ret_segment);
+err store_sealed_open(struct storage_store *self, const struct segment_name *name,
+                      struct segment_dead *dead, struct segment **ret_segment);
 
 /* store_checkpoint.c */
 bool store_checkpoint_work(struct storage_store *self);
@@ -351,7 +350,7 @@ bool store_defragment_pick(const struct storage_store *self, const struct segmen
                            struct cleaning_limits limits, struct cleaning_plan *ret_plan);
 /* Brings the segments behind the first `count`, which cleaning may not take yet, within its reach.
  * Fails: ERR_NOT_FOUND if they hold no dead value; ERR_AGAIN until a flush; ERR_DISK_FULL. */
-MUST err store_defragment_reach(struct storage_store *self, unsigned count);
+err store_defragment_reach(struct storage_store *self, unsigned count);
 /* Answers a running defragmentation. */
 void store_defragment_end(struct storage_store *self, err result);
 

@@ -101,8 +101,8 @@ struct watch_keep *watch_keep_from(struct watch_hub *hub, const struct watch_del
 struct watch_keep *watch_keep_ref(struct watch_keep *self);
 /* Call under each guard before reading the changes from next_seq on.
  * Fails: ERR_COMPACTED if the keep has ended and they may be gone. */
-MUST err watch_keep_touch(struct watch_keep *self, const struct mvcc_view *view, uint64_t next_seq,
-                          uint64_t now_ms);
+err watch_keep_touch(struct watch_keep *self, const struct mvcc_view *view, uint64_t next_seq,
+                     uint64_t now_ms);
 /* Says whom a reference is for. The caller takes `node` out of its list before the unref. */
 struct watch_keep_name {
     struct list node;
@@ -201,8 +201,8 @@ struct watch_spec {
 /* view: the newest one, under a guard.
  * Fails: ERR_COMPACTED (start_revision < 0), ERR_WATCH_EMPTY_RANGE, ERR_WATCH_DUPLICATE_ID,
  * ERR_LIMIT (WATCHERS_MAX). */
-MUST err watch_create(struct watch_hub *hub, struct watch_stream *stream,
-                      const struct watch_spec *spec, const struct mvcc_view *view, int64_t *ret_id);
+err watch_create(struct watch_hub *hub, struct watch_stream *stream, const struct watch_spec *spec,
+                 const struct mvcc_view *view, int64_t *ret_id);
 #define WATCHERS_MAX (UINT32_C(1) << 26)
 /* False: the stream has no such watcher. */
 bool watch_cancel(struct watch_hub *hub, struct watch_stream *stream, int64_t id);

@@ -164,13 +164,13 @@ static err expect_event(const struct watch_reader *self, const struct mvcc_view 
 
 void watch_reader_expect(const struct watch_reader *self, const struct mvcc_view *view)
 {
-    (void)expect_event(self, view, self->next).code;
+    (void)expect_event(self, view, self->next);
 }
 
 static bool expect_next(void *ctx)
 {
     struct ahead *self = ctx;
-    (void)expect_event(self->reader, self->view, self->seq).code;
+    (void)expect_event(self->reader, self->view, self->seq);
     return ++self->seq <= self->view->seq;
 }
 

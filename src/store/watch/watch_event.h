@@ -55,8 +55,8 @@ bool watch_before_is_compacted(const struct revlog_row *change, int64_t floor);
 /* Finds the changed key's state one revision earlier. *ret_seq is 0 if the key did not exist then,
  * or if that revision is below floor (the compacted revision that applies).
  * Fails: ERR_CORRUPT; ERR_NOT_FOUND where cleaning took what should be there. */
-MUST err watch_before(const struct mvcc_view *view, const struct revlog_row *change, int64_t floor,
-                      uint64_t *ret_seq, uint32_t *ret_bytes);
+err watch_before(const struct mvcc_view *view, const struct revlog_row *change, int64_t floor,
+                 uint64_t *ret_seq, uint32_t *ret_bytes);
 
 /* Whether the row is a change of a key. A snapshot that was restored with a raised revision holds a
  * put without key and bytes, which is no event. */
@@ -77,8 +77,8 @@ struct watch_reader {
 /* The next event, looking at no more than *budget changes, which it counts down. *ret_found false:
  * the budget is used up, or self->next > self->last: the end.
  * Fails: ERR_CORRUPT; ERR_NOT_FOUND where what the run was measured with has gone. */
-MUST err watch_reader_next(struct watch_reader *self, const struct mvcc_view *view,
-                           unsigned *budget, struct watch_event *ret_event, bool *ret_found);
+err watch_reader_next(struct watch_reader *self, const struct mvcc_view *view, unsigned *budget,
+                      struct watch_event *ret_event, bool *ret_found);
 /* After a miss, adds the events after self->next, up to the view's end, to the fetch
  * (revlog/slice.h). watch_reader_next does so by itself. */
 void watch_reader_look_ahead(const struct watch_reader *self, const struct mvcc_view *view);

@@ -24,7 +24,7 @@ enum watcher_place {
     WATCHER_WALKED,  /* behind; in its range's walked list; this and up: the walk's number */
 };
 #define WATCH_WALKS 28
-_Static_assert(WATCHER_WALKED + WATCH_WALKS <= 32, "a place fits");
+static_assert(WATCHER_WALKED + WATCH_WALKS <= 32, "a place fits");
 
 /* The largest numbers of a watcher and of a stream. */
 #define WATCHER_MASK      ((UINT32_C(1) << 27) - 1)
@@ -33,8 +33,8 @@ _Static_assert(WATCHER_WALKED + WATCH_WALKS <= 32, "a place fits");
 struct watcher {
     uint32_t range;
     uint32_t replays : 1; /* it began in the past, and has not been live yet */
-    uint32_t
-        at_floor : 1;   /* `least` is its start, and was the compacted revision at its creation */
+    uint32_t at_floor
+        : 1;            /* `least` is its start, and was the compacted revision at its creation */
     uint32_t next : 27; /* in its range's list, */
     uint32_t prev : 27; /* where the first one's prev is the last one */
     uint32_t place : 5;
@@ -46,8 +46,8 @@ struct watcher {
     int64_t id;
     int64_t least; /* the least revision that it may still be told */
 };
-_Static_assert(WATCHERS_MAX < WATCHER_MASK, "a watcher's number fits");
-_Static_assert(sizeof(struct watcher) == 32, "memory a watcher");
+static_assert(WATCHERS_MAX < WATCHER_MASK, "a watcher's number fits");
+static_assert(sizeof(struct watcher) == 32, "memory a watcher");
 
 /* A queue of numbers. Entries may be stale and are checked when they are used. */
 struct watch_numbers {
@@ -185,8 +185,8 @@ void watch_chunk_begin(struct watch_chunk *self, unsigned place, uint64_t first_
                        uint64_t to_seq, int64_t to_revision);
 /* Goes on. *ret_done: all is delivered or refused; self->last_seq and last_revision say how far.
  * Fails: what mvcc_view_read fails with. */
-MUST err watch_chunk_run(struct watch_hub *hub, struct watch_chunk *self,
-                         const struct mvcc_view *view, unsigned *budget, bool *ret_done);
+err watch_chunk_run(struct watch_hub *hub, struct watch_chunk *self, const struct mvcc_view *view,
+                    unsigned *budget, bool *ret_done);
 /* Abandons the rest of the chunk. */
 void watch_chunk_drop(struct watch_hub *hub, struct watch_chunk *self);
 static inline bool watch_chunk_is_empty(const struct watch_chunk *self)
@@ -223,8 +223,8 @@ struct watch_walks {
 };
 
 /* A step. *ret_more: there may be another with this view. */
-MUST err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
-                         bool *ret_more);
+err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,
+                    bool *ret_more);
 
 /* Whether watch_walks_run can do anything now. */
 bool watch_walks_may_run(const struct watch_hub *hub);
@@ -261,7 +261,7 @@ static inline bool watch_cold_has_any(const struct watch_cold *self)
     return !list_empty(&self->groups);
 }
 /* Reads the events of cold watchers, and hands those that have them all to the walks. */
-MUST err watch_cold_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget);
+err watch_cold_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget);
 void watch_cold_clear(struct watch_cold *self);
 
 /* ── What is kept ───────────────────────────────────────────────────────────────────────────── */
@@ -281,7 +281,7 @@ void watch_hub_hold(struct watch_hub *self, const struct mvcc_view *view, uint64
 /* Checks that no compaction has dropped undelivered changes while the hub had no pin. Watchers
  * would silently miss them.
  * Fails: ERR_NOT_FOUND. */
-MUST err watch_hub_check_held(struct watch_hub *self, const struct mvcc_view *view);
+err watch_hub_check_held(struct watch_hub *self, const struct mvcc_view *view);
 /* A stream that was up to date falls behind: keep the changes that it misses. */
 void watch_hub_keep_for(struct watch_hub *self, struct watch_stream *stream);
 /* The stream needs nothing up to this seq and this revision any more. */

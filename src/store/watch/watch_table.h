@@ -9,7 +9,6 @@
  * Thread: one at a time.  Owns: slots, not what the numbers name. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct watch_table_part {

@@ -181,7 +181,7 @@ err archive_delete(struct archive *self, const struct archive_name *names, size_
     if (count == 0)
         return OK;
     TRY(archive_confirm(self));
-    char(*texts)[ARCHIVE_NAME_BYTES] = calloc(count, sizeof(*texts));
+    char (*texts)[ARCHIVE_NAME_BYTES] = calloc(count, sizeof(*texts));
     CHECK(texts);
     for (size_t i = 0; i < count; i++)
         list[i] = archive_name_text(&names[i], texts[i]);

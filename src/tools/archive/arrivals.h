@@ -1,7 +1,6 @@
 /* When revisions reached the archivers, each by its own clock. Thread: one at a time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

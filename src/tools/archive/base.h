@@ -22,7 +22,7 @@ void archive_base_done(struct archive_base *self);
 
 /* Fetches the base into `folder`, and checks its digest and all its pages.
  * Fails: as archive_get; ERR_DISK_FULL and the like, for the folder. */
-MUST err archive_base_fetch(struct archive_base *self, struct archive *archive,
-                            const struct archive_name *name, const char *folder);
+err archive_base_fetch(struct archive_base *self, struct archive *archive,
+                       const struct archive_name *name, const char *folder);
 /* The same for a snapshot in memory, without its digest. Fails: ERR_CORRUPT. */
-MUST err archive_base_take(struct archive_base *self, struct bytes store);
+err archive_base_take(struct archive_base *self, struct bytes store);

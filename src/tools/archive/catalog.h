@@ -48,8 +48,8 @@ struct archive_horizon {
 };
 
 /* archive_catalog_done is due also after a failure. Fails also: ERR_NOT_FOUND without timelines. */
-MUST err archive_catalog_load(struct archive_catalog *self, struct archive *archive,
-                              struct archive_horizon horizon);
+err archive_catalog_load(struct archive_catalog *self, struct archive *archive,
+                         struct archive_horizon horizon);
 void archive_catalog_done(struct archive_catalog *self);
 /* Of all timelines. One that is cut may go on a little beyond its newest base. */
 int64_t archive_catalog_highest(const struct archive_catalog *self);
@@ -59,8 +59,7 @@ int64_t archive_catalog_highest(const struct archive_catalog *self);
 bool archive_base_was_pruned(struct archive *archive, const struct archive_name *base,
                              struct archive_names *bases);
 /* Lists the changes again, from the base with that index. The spans stay as they are. */
-MUST err archive_timeline_relist(struct archive_timeline *self, struct archive *archive,
-                                 size_t base);
+err archive_timeline_relist(struct archive_timeline *self, struct archive *archive, size_t base);
 /* No later path takes this object of changes. */
 void archive_timeline_forget(struct archive_timeline *self, uint64_t id);
 

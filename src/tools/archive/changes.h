@@ -54,6 +54,6 @@ struct archive_parser {
 void archive_parser_begin(struct archive_parser *self, const struct archive_name *name);
 #define ARCHIVE_MALFORMED "is damaged: its changes cannot be read"
 /* Fail: ERR_CORRUPT. */
-MUST err archive_parser_take(struct archive_parser *self, struct bytes piece);
-MUST err archive_parser_end(struct archive_parser *self, const struct archive_head *head);
+err archive_parser_take(struct archive_parser *self, struct bytes piece);
+err archive_parser_end(struct archive_parser *self, const struct archive_head *head);
 void archive_parser_done(struct archive_parser *self);

@@ -28,4 +28,4 @@ bool archive_claim_take(struct archive_claim *self, struct archive *archive, uin
 /* For each step of progress. Does nothing unless the claim is ours. */
 void archive_claim_renew(struct archive_claim *self, struct archive *archive);
 /* Deletes the claims of all archivers. */
-MUST err archive_claims_delete(struct archive *archive);
+err archive_claims_delete(struct archive *archive);

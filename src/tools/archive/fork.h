@@ -15,8 +15,8 @@ struct archive_fork {
 
 /* Compares the revision and digest of `own` with the timeline, if at least `holders_min` objects
  * hold that revision. Fails: as archive_walk and archive_get, except for an unusable object. */
-MUST err archive_fork_check(struct archive_fork *self, struct archive *archive, uint32_t timeline,
-                            const struct archive_position *own, size_t holders_min);
+err archive_fork_check(struct archive_fork *self, struct archive *archive, uint32_t timeline,
+                       const struct archive_position *own, size_t holders_min);
 
 /* Whether the timeline differs from an encoded object of changes at that revision, or at its last
  * if the object does not tell. False after a failure, because changes must be stored anyway. */

@@ -57,6 +57,5 @@ void archive_health_done(struct archive_health *self);
 /* Unless the verdict is ARCHIVE_HEALTHY, the archive's `failure` has the reason.
  * In a bucket, a new fault counts only if it outlasts a late listing, which takes some seconds.
  * Fails: if the archive cannot be reached or listed. */
-MUST err archive_health_check(struct archive_health *self, struct archive *archive,
-                              const struct archive_present *present,
-                              enum archive_verdict *ret_verdict);
+err archive_health_check(struct archive_health *self, struct archive *archive,
+                         const struct archive_present *present, enum archive_verdict *ret_verdict);

@@ -57,13 +57,13 @@ void archive_image_init(struct archive_image *self, int64_t goal);
 void archive_image_done(struct archive_image *self);
 
 /* The base's `last` must not be above the goal. Fails: as archive_base_fetch. */
-MUST err archive_image_load(struct archive_image *self, struct archive *archive,
-                            const struct archive_name *base, const char *folder);
+err archive_image_load(struct archive_image *self, struct archive *archive,
+                       const struct archive_name *base, const char *folder);
 /* The same for a snapshot in memory, which must outlive the image. Fails: ERR_CORRUPT. */
-MUST err archive_image_take_base(struct archive_image *self, struct bytes store);
+err archive_image_take_base(struct archive_image *self, struct bytes store);
 /* `path` leads from the base's `after` to the goal. until_ms and errors: as archive_replay. */
-MUST err archive_image_replay(struct archive_image *self, struct archive *archive,
-                              const struct archive_path *path, uint64_t until_ms);
+err archive_image_replay(struct archive_image *self, struct archive *archive,
+                         const struct archive_path *path, uint64_t until_ms);
 /* What archive_image_replay does with each change and lease. */
 struct archive_hooks archive_image_hooks(struct archive_image *self);
 
@@ -76,5 +76,5 @@ bool archive_image_precedes(const struct archive_image *self, struct archive_jum
 /* Writes a snapshot with its SHA-256: compacted at the goal, without alarms, and with the users
  * and roles of `users`, or else of the base. Each lease gets its full TTL, or unknown_ttl_s.
  * Fails: as `sink`; ERR_LIMIT or ERR_CORRUPT if the base holds what no snapshot may. */
-MUST err archive_image_write(const struct archive_image *self, int64_t unknown_ttl_s,
-                             err (*sink)(void *ctx, struct bytes piece), void *ctx);
+err archive_image_write(const struct archive_image *self, int64_t unknown_ttl_s,
+                        err (*sink)(void *ctx, struct bytes piece), void *ctx);

@@ -36,5 +36,5 @@ bool archive_lineage_is_proven(const struct archive_lineage *self);
 
 /* Applies the rule to the later timeline's first base and the earlier one's last.
  * Fails: as archive_read; ERR_CANCELED once *stop is set. */
-MUST err archive_lineage_check(struct archive *archive, uint32_t earlier, uint32_t later,
-                               const atomic_bool *stop, bool *ret_is_proven);
+err archive_lineage_check(struct archive *archive, uint32_t earlier, uint32_t later,
+                          const atomic_bool *stop, bool *ret_is_proven);

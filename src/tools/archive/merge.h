@@ -38,4 +38,4 @@ struct archive_merger {
 };
 
 /* Does what is due; call it hourly. Fails also: ERR_CANCELED once *stop is set. */
-MUST err archive_merger_run(struct archive_merger *self);
+err archive_merger_run(struct archive_merger *self);

@@ -9,5 +9,5 @@
 #include "archive/catalog.h"
 
 /* Fails: as archive_get, if no object with the next revision can be read. */
-MUST err archive_moment_find(const struct archive_timeline *timeline, struct archive *archive,
-                             uint64_t time_ms, struct archive_moment *ret_moment);
+err archive_moment_find(const struct archive_timeline *timeline, struct archive *archive,
+                        uint64_t time_ms, struct archive_moment *ret_moment);

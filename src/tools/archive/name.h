@@ -55,9 +55,9 @@ void archive_name_timeline(uint32_t timeline, char text[ARCHIVE_NAME_BYTES]);
 
 /* Take the last part of a name, and accept only what the functions above write.
  * Fail: ERR_SYNTAX. */
-MUST err archive_name_parse(uint32_t timeline, enum archive_kind kind, const char *text,
-                            struct archive_name *ret_name);
-MUST err archive_name_parse_timeline(const char *text, uint32_t *ret_timeline);
+err archive_name_parse(uint32_t timeline, enum archive_kind kind, const char *text,
+                       struct archive_name *ret_name);
+err archive_name_parse_timeline(const char *text, uint32_t *ret_timeline);
 
 /* The present, as names hold it. */
 uint64_t archive_now_ms(void);

@@ -52,9 +52,8 @@ void archive_object_encode(const struct archive_name *name, const struct archive
 
 /* Replaces the bytes in `content`. *ret_why is static, and completes the sentence "NAME …".
  * Fails: ERR_CORRUPT; ERR_MISMATCH if it is foreign or has another name; ERR_UNSUPPORTED. */
-MUST err archive_object_decode(const struct archive_name *name, struct bytes object,
-                               struct buf *content, struct archive_head *ret_head,
-                               const char **ret_why);
+err archive_object_decode(const struct archive_name *name, struct bytes object, struct buf *content,
+                          struct archive_head *ret_head, const char **ret_why);
 
 /* `owner` needs only its timeline, `after` and ID. */
 struct archive_name archive_part_name(const struct archive_name *owner, uint64_t begun_ms,

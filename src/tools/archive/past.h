@@ -35,13 +35,13 @@ struct archive_past {
 void archive_past_done(struct archive_past *self);
 /* Takes the timelines that led to `newest`. The promises of the previous load still count, because
  * a bucket's rule that expires bases expires their promises too. */
-MUST err archive_past_load(struct archive_past *self, struct archive *archive,
-                           const struct archive_root *root, uint32_t newest);
+err archive_past_load(struct archive_past *self, struct archive *archive,
+                      const struct archive_root *root, uint32_t newest);
 /* Fails: ERR_NOT_FOUND if a part of the period is lost. */
-MUST err archive_period_check(const struct archive_period *self, struct archive *archive);
+err archive_period_check(const struct archive_period *self, struct archive *archive);
 
 /* Writes the promises that the archive lacks. */
-MUST err archive_past_record(const struct archive_past *self, struct archive *archive);
+err archive_past_record(const struct archive_past *self, struct archive *archive);
 /* Deletes the timeline's promises for other retentions. Comes before pruning, or a return to an
  * earlier retention would revive a promise that pruning has broken. */
-MUST err archive_past_withdraw(struct archive *archive, const struct archive_root_row *row);
+err archive_past_withdraw(struct archive *archive, const struct archive_root_row *row);

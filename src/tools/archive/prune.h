@@ -17,10 +17,10 @@ uint64_t archive_prune_cutoff_ms(const struct archive_names *bases, uint64_t now
                                  uint64_t keep_ms, uint64_t base_interval_ms);
 
 /* Whether archive_prune would delete anything. *keeper_id is as there. */
-MUST err archive_prune_is_due(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms,
-                              uint64_t *keeper_id, bool *ret_is_due);
+err archive_prune_is_due(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms,
+                         uint64_t *keeper_id, bool *ret_is_due);
 /* Adds to *deleted for each object. *keeper_id begins as 0, and remembers the timeline's last
  * complete run: in a versioned bucket, looking for leftovers reads every delete marker.
  * Fails also: ERR_CANCELED once *stop is set. */
-MUST err archive_prune(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms,
-                       const atomic_bool *stop, uint64_t *keeper_id, uint64_t *deleted);
+err archive_prune(struct archive *archive, uint32_t timeline, uint64_t cutoff_ms,
+                  const atomic_bool *stop, uint64_t *keeper_id, uint64_t *deleted);

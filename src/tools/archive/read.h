@@ -14,5 +14,5 @@ struct archive_visitor {
     void *ctx;
 };
 
-MUST err archive_read(struct archive *archive, const struct archive_name *names, size_t count,
-                      const struct archive_visitor *visitor);
+err archive_read(struct archive *archive, const struct archive_name *names, size_t count,
+                 const struct archive_visitor *visitor);

@@ -17,16 +17,16 @@ struct archive_path {
 
 struct archive_path archive_path_begin(int64_t after, int64_t goal);
 /* For archive_walk: ARCHIVE_ENOUGH once no later name can be of use. */
-MUST err archive_path_offer(void *path, const struct archive_name *name);
+err archive_path_offer(void *path, const struct archive_name *name);
 /* Fails: ERR_NOT_FOUND if the path ends before its goal. */
-MUST err archive_path_check(const struct archive_path *self, struct archive *archive);
+err archive_path_check(const struct archive_path *self, struct archive *archive);
 void archive_path_done(struct archive_path *self);
 
 /* Passes on the revisions after path.after up to path.goal, and all leases. *ret_auth is the
  * highest `auth` of the objects, leaving out notes that were written after until_ms.
  * Fails: as archive_get; ERR_NOT_FOUND if the path ends early; ERR_MISMATCH for other histories. */
-MUST err archive_replay(struct archive *archive, const struct archive_path *path, uint64_t until_ms,
-                        const struct archive_hooks *hooks, uint64_t *ret_auth);
+err archive_replay(struct archive *archive, const struct archive_path *path, uint64_t until_ms,
+                   const struct archive_hooks *hooks, uint64_t *ret_auth);
 /* Reads one object of changes by itself. */
-MUST err archive_replay_one(struct archive *archive, const struct archive_name *name,
-                            const struct archive_hooks *hooks);
+err archive_replay_one(struct archive *archive, const struct archive_name *name,
+                       const struct archive_hooks *hooks);

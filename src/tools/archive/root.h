@@ -46,15 +46,15 @@ struct archive_root {
 void archive_root_done(struct archive_root *self);
 
 /* Fails: ERR_CORRUPT. */
-MUST err archive_root_decode(struct archive_root *self, struct bytes content);
+err archive_root_decode(struct archive_root *self, struct bytes content);
 /* Reads the newest version. The identity stays zero if there is none. */
-MUST err archive_root_load(struct archive_root *self, struct archive *archive);
+err archive_root_load(struct archive_root *self, struct archive *archive);
 /* The same, and binds the handle to that identity. Writes the first version if there is none.
  * Binding to a new archive in a bucket takes two seconds, unless this call has written the ID and
  * the server heeds If-None-Match. If another has, it waits up to OBJECTS_LAG_MS more for a row. */
-MUST err archive_root_open(struct archive_root *self, struct archive *archive);
+err archive_root_open(struct archive_root *self, struct archive *archive);
 /* Writes the next version. Fails also: ERR_EXISTS. */
-MUST err archive_root_store(struct archive_root *self, struct archive *archive);
+err archive_root_store(struct archive_root *self, struct archive *archive);
 
 /* NULL if the timeline is not recorded. */
 const struct archive_root_row *archive_root_row_of(const struct archive_root *self,
@@ -74,5 +74,5 @@ void archive_root_set(struct archive_root *self, struct archive_root_row row);
 /* The retention of a timeline without a row, if nobody asks for one: the longest in the record, or
  * else the default. If the timeline holds more than that would have left, an earlier release has
  * written it with a retention that is not known. Then it is ARCHIVE_KEEP_ALL. */
-MUST err archive_root_default_keep(const struct archive_root *self, struct archive *archive,
-                                   uint32_t timeline, uint64_t *ret_keep_ms);
+err archive_root_default_keep(const struct archive_root *self, struct archive *archive,
+                              uint32_t timeline, uint64_t *ret_keep_ms);

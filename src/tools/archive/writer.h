@@ -21,7 +21,7 @@ struct archive_writer {
 void archive_writer_begin(struct archive_writer *self, uint32_t timeline, enum archive_kind kind,
                           int64_t after);
 /* Fails: as `emit`; ERR_LIMIT beyond ARCHIVE_PARTS_MAX. */
-MUST err archive_writer_append(struct archive_writer *self, struct bytes more);
-MUST err archive_writer_finish(struct archive_writer *self, const struct archive_position *position,
-                               uint64_t digest_after);
+err archive_writer_append(struct archive_writer *self, struct bytes more);
+err archive_writer_finish(struct archive_writer *self, const struct archive_position *position,
+                          uint64_t digest_after);
 void archive_writer_done(struct archive_writer *self);

@@ -254,7 +254,7 @@ void follow_enqueue_last_sight(struct follow *self)
     archive_writer_begin(&note, mark.timeline, ARCHIVE_CHANGES, mark.position.revision);
     note.name.id = ARCHIVE_ID_LAST_SIGHT;
     note.name.time_ms -= MIN(clock_mono_ms() - mark.current_ms, note.name.time_ms);
-    (void)archive_writer_finish(&note, &mark.position, mark.position.digest).code;
+    (void)archive_writer_finish(&note, &mark.position, mark.position.digest);
 }
 
 bool follow_has_room(struct follow *self)

@@ -125,14 +125,14 @@ bool follow_rest(struct follow *self, uint64_t ms, const atomic_bool *flag);
 void follow_set_identity(struct follow *self, struct archive_identity identity);
 /* Opens a thread's handle, and binds it to that identity. Fails also: ERR_ACCESS if `lacks_keys`.
  */
-MUST err follow_open_archive(struct follow *self, struct archive *archive);
+err follow_open_archive(struct follow *self, struct archive *archive);
 void follow_set_size(struct follow *self, struct link_size size);
 /* As archive_put. For a folder on a member's disk, ERR_DISK_FULL comes at the member's reserve. */
-MUST err follow_put(struct follow *self, struct archive *archive, const struct archive_name *name,
-                    struct bytes object);
+err follow_put(struct follow *self, struct archive *archive, const struct archive_name *name,
+               struct bytes object);
 
 /* An archive_writer's `emit`. It never refuses: the watcher asks follow_has_room. */
-MUST err follow_enqueue(void *follow, const struct archive_name *name, struct bytes object);
+err follow_enqueue(void *follow, const struct archive_name *name, struct bytes object);
 /* The mark becomes the stored one once everything that is queued has been written. */
 void follow_enqueue_mark(struct follow *self, const struct follow_mark *mark);
 /* After the watcher has ended and the queue has drained: a note with the time at which the cluster

@@ -19,4 +19,4 @@ struct follow_base {
 };
 
 /* Has logged the outcome. */
-MUST err follow_base_take(const struct follow_base *job);
+err follow_base_take(const struct follow_base *job);

@@ -12,5 +12,4 @@
  * folder fails, that is only logged, because it must not stop the backup.
  * Fails also: ERR_UNREACHABLE if the place no longer holds the remembered archive. A bucket cannot
  * be unmounted, so there the remembered ID replaces an expired root record. */
-MUST err follow_known_open(const char *state_dir, struct archive_root *root,
-                           struct archive *archive);
+err follow_known_open(const char *state_dir, struct archive_root *root, struct archive *archive);

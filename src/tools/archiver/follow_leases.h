@@ -25,4 +25,4 @@ bool follow_leases_are_many(const struct follow_leases *self);
 void follow_leases_ask(struct follow_leases *self, struct link *link);
 /* Appends a record for each wanted lease that is known. The others stay wanted for the next object.
  * Fails: as archive_writer_append. */
-MUST err follow_leases_write(struct follow_leases *self, struct archive_writer *writer);
+err follow_leases_write(struct follow_leases *self, struct archive_writer *writer);

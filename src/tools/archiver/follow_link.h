@@ -46,13 +46,12 @@ struct link_probe {
 };
 
 /* link_done is due also after a failure. */
-MUST err link_open(struct link *self, const struct ctl_options *options,
-                   struct link_probe *ret_probe);
+err link_open(struct link *self, const struct ctl_options *options, struct link_probe *ret_probe);
 void link_done(struct link *self);
 
-MUST err link_probe(struct link *self, struct link_probe *ret_probe);
+err link_probe(struct link *self, struct link_probe *ret_probe);
 /* As archive_position.auth. etcd 3.4 does not tell it. */
-MUST err link_auth(struct link *self, uint64_t *ret_auth);
+err link_auth(struct link *self, uint64_t *ret_auth);
 /* False also if the member does not answer. */
 bool link_is_coracle(struct link *self);
 

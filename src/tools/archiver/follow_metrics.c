@@ -5,18 +5,17 @@
 /* The archive is not healthy if a check or a change is overdue by so much. */
 #define OVERDUE_MS 30000
 
-#define ERRORS(side)                                                    \
-    {                                                                   \
-        .name = "coracle_archive_errors_total", .kind = METRIC_COUNTER, \
-        .help = "Attempts that failed, by the side that was at fault.", \
-        .labels = "side=\"" side "\""                                   \
-    }
+#define ERRORS(side)                                                 \
+    {.name = "coracle_archive_errors_total",                         \
+     .kind = METRIC_COUNTER,                                         \
+     .help = "Attempts that failed, by the side that was at fault.", \
+     .labels = "side=\"" side "\""}
 
-#define DRILLS(result)                                                                        \
-    {                                                                                         \
-        .name = "coracle_archive_drills_total", .kind = METRIC_COUNTER,                       \
-        .help = "Drills of the archiver, by their result.", .labels = "result=\"" result "\"" \
-    }
+#define DRILLS(result)                                   \
+    {.name = "coracle_archive_drills_total",             \
+     .kind = METRIC_COUNTER,                             \
+     .help = "Drills of the archiver, by their result.", \
+     .labels = "result=\"" result "\""}
 
 struct follow_metrics follow_metrics = {
     .age = {.name = "coracle_archive_age_seconds",

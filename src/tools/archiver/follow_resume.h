@@ -32,5 +32,4 @@ const char *follow_resume_doubt(const struct follow_mark *mark, const struct lin
 void follow_resume_leave(struct follow_resume *self, const char *why);
 /* Afterwards the mark is one to watch from. *probe is renewed on the way.
  * Fails: as the link, which then has a failure; else as the archive. */
-MUST err follow_resume_settle(struct follow_resume *self, struct link *link,
-                              struct link_probe *probe);
+err follow_resume_settle(struct follow_resume *self, struct link *link, struct link_probe *probe);

@@ -40,8 +40,8 @@ void findings_add(struct findings *self, struct finding finding);
 bool findings_have_failure(const struct findings *self);
 
 /* One line each. Fails: ERR_LIMIT. */
-MUST err findings_put_text(const struct findings *self, struct buf *out);
+err findings_put_text(const struct findings *self, struct buf *out);
 /* {"failed":false,"findings":[{"level":…,"rule":…,"subject":…,"text":…,"remedy":…,
  * "problem":…,"values":…},…]} and a newline. Only warnings and failures have a problem. Fails:
  * ERR_LIMIT. */
-MUST err findings_put_json(const struct findings *self, struct buf *out);
+err findings_put_json(const struct findings *self, struct buf *out);

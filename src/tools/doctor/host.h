@@ -41,7 +41,7 @@ struct host {
 
 /* What is wrong with the host goes into self->facts. Call host_done whatever the result.
  * Fails: ERR_USAGE if the doctor itself cannot work, with *ret_reason in self. */
-MUST err host_open(struct host *self, const struct host_options *options, const char **ret_reason);
+err host_open(struct host *self, const struct host_options *options, const char **ret_reason);
 void host_done(struct host *self);
 
 /* Adds to facts.start. Without a remedy it says where the settings are. */

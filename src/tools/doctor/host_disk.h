@@ -15,5 +15,4 @@ struct host_folders host_disk_look(const struct config *config, struct arena *ar
 /* Times syncs of a small file without a name, on the disk of the log. It takes two seconds at most,
  * and one sync more. Do not call it beside a running member, whose syncs it would delay.
  * Fails: errors of files; ERR_UNSUPPORTED if the file system has no such files. */
-MUST err host_disk_try(const struct config *config, struct arena *arena,
-                       Doctorpb__Syncs **ret_syncs);
+err host_disk_try(const struct config *config, struct arena *arena, Doctorpb__Syncs **ret_syncs);

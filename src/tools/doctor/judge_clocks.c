@@ -77,7 +77,7 @@ static size_t judge_round_trips(const struct review *self, const Doctorpb__Chart
     uint64_t timeout_ms = UINT64_MAX;
     size_t count = 0;
     if (setting)
-        (void)number_read_unsigned(setting, 10, &timeout_ms).code;
+        (void)number_read_unsigned(setting, 10, &timeout_ms);
     for (size_t i = 0; i < chart->n_links; i++) {
         const Doctorpb__Link *link = chart->links[i];
         uint64_t took_ms = link->round_trip_ns / NS_PER_MS;

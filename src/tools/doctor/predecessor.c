@@ -245,7 +245,7 @@ static void compare_versions(struct host *host, const struct predecessor *old)
 {
     const struct config *config = &host->config;
     struct cluster_version max = {0};
-    (void)config_version_max(config, &max).code;
+    (void)config_version_max(config, &max);
     if (is_etcd_until(old, ETCD_VERSION_MINOR - 1) && !max.major)
         host_say(host, FINDING_WARN, "change",
                  TEXT("once all members have moved, a rollback to %s needs downtime", old->name),

@@ -146,7 +146,7 @@ static const char *report(struct host *host, struct observation *seen)
         host_say(host, FINDING_WARN, "lost-data", seen->cause.reason, "Check --data-dir.");
         return "would replace itself by a new member";
     case START_WAIT:
-        (void)observation_explain(seen, &why).code;
+        (void)observation_explain(seen, &why);
         if (!observation_is_empty(seen)) /* founders wait for each other */
             host_say(host, FINDING_WARN, "start", seen->cause.reason, "");
         return TEXT("would wait: %s", why);
@@ -154,7 +154,7 @@ static const char *report(struct host *host, struct observation *seen)
     case START_SURVEY:
         break;
     }
-    (void)observation_explain(seen, &why).code;
+    (void)observation_explain(seen, &why);
     report_refusal(host, seen, why);
     return NULL;
 }

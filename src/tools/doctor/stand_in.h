@@ -12,7 +12,7 @@
 struct stand_in;
 
 /* host must have a configuration, and must outlive the stand-in. Fails: ERR_LIMIT, ERR_IO. */
-MUST err stand_in_new(struct host *host, struct stand_in **ret_stand_in);
+err stand_in_new(struct host *host, struct stand_in **ret_stand_in);
 /* NULL is legal. */
 void stand_in_free(struct stand_in *self);
 

@@ -76,7 +76,7 @@ void witness_init(struct witness *self, const Doctorpb__Member *member, struct t
             self->url = member->peer_urls[i];
     self->is_silent = !self->url;
     if (self->url)
-        (void)peer_version_parse(page.body, &told).code;
+        (void)peer_version_parse(page.body, &told);
     self->version = TEXT("%s", told.server_version);
     const struct tls_settings files = {.ca_file = getenv("ETCDCTL_CACERT"),
                                        .cert_file = getenv("ETCDCTL_CERT"),
@@ -178,7 +178,7 @@ static bool call_hash(struct witness *self, int64_t revision, struct peer_hash *
 static void keep_piece(void *file, const ProtobufCMessage *message)
 {
     const Etcdserverpb__SnapshotResponse *piece = (const Etcdserverpb__SnapshotResponse *)message;
-    (void)buf_append(file, bytes_of_field(piece->blob)).code; /* a file that is cut does not open */
+    (void)buf_append(file, bytes_of_field(piece->blob)); /* a file that is cut does not open */
 }
 
 /* The releases whose revisions of users drift apart are those that tell them in no other way. */

@@ -35,7 +35,7 @@ static void run_captured(struct drill *drill, struct follow_drill_result *result
 
 /* Signals stay blocked until child_process_run takes them, so the scratch folder is always removed.
  */
-static _Noreturn void serve(struct drill *drill, int socket)
+[[noreturn]] static void serve(struct drill *drill, int socket)
 {
     sigset_t signals;
     sigemptyset(&signals);

@@ -13,4 +13,4 @@ int64_t child_process_run(const void *ctx, int64_t (*step)(const void *ctx), int
 /* Zeroed memory in which steps can leave more than their result. munmap frees it. */
 void *child_process_share(size_t bytes);
 /* Exits the step with that result, from any of its threads. */
-_Noreturn void child_process_abandon(int64_t result);
+[[noreturn]] void child_process_abandon(int64_t result);

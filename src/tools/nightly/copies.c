@@ -391,7 +391,7 @@ static void note_history(const struct copies *self, const char *new_name,
     if (saved->history_id && !saved->continuity.has_earlier && last &&
         (inventory_day_of(last->name) == inventory_day_of(new_name) ||
          has_mark(last, history_suffix(self, saved))))
-        (void)put_mark(self, &(struct copy){.name = new_name}, history_suffix(self, saved)).code;
+        (void)put_mark(self, &(struct copy){.name = new_name}, history_suffix(self, saved));
 }
 
 /* The verdict on the previous snapshot holds only for a copy of that very snapshot. After a failed
@@ -588,7 +588,7 @@ void nightly_measure_copies(const struct nightly *self)
     AUTO(objects_freep)
     struct objects *objects =
         objects_new(self->copy_to, &(struct objects_settings){.patience_ms = MEASURE_PATIENCE_MS});
-    (void)load_and_measure(&(struct copies){&self->ctl->arena, objects, self->host}, self).code;
+    (void)load_and_measure(&(struct copies){&self->ctl->arena, objects, self->host}, self);
 }
 
 bool nightly_check_copy(const struct nightly *self)

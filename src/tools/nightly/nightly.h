@@ -79,5 +79,5 @@ struct nightly_copy {
 };
 
 /* The copies of all hosts, the newest first. Prints nothing. Fails: as objects_list. */
-MUST err nightly_list_copies(struct objects *objects, struct arena *arena,
-                             const struct nightly_copy **ret_copies, size_t *ret_count);
+err nightly_list_copies(struct objects *objects, struct arena *arena,
+                        const struct nightly_copy **ret_copies, size_t *ret_count);

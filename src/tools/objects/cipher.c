@@ -22,9 +22,9 @@
 
 enum { AT_VERSION = 8, AT_NAME_BYTES = 9, AT_KEY_ID = 10, AT_HEADER = 18, AT_NAME = 42 };
 
-_Static_assert(AT_NAME - AT_HEADER == crypto_secretstream_xchacha20poly1305_HEADERBYTES,
-               "the header fits");
-_Static_assert(KEYRING_KEY_BYTES == crypto_secretstream_xchacha20poly1305_KEYBYTES, "the key fits");
+static_assert(AT_NAME - AT_HEADER == crypto_secretstream_xchacha20poly1305_HEADERBYTES,
+              "the header fits");
+static_assert(KEYRING_KEY_BYTES == crypto_secretstream_xchacha20poly1305_KEYBYTES, "the key fits");
 
 /* Moves bytes from the piece until the buffer has at least so many. Returns whether it has. */
 static bool fill(struct buf *buffer, size_t wanted, struct bytes *piece)

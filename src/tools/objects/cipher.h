@@ -35,10 +35,10 @@ struct encryptor {
 };
 
 /* encryptor_done is due also after a failure, and takes an encryptor that is all zero. */
-MUST err encryptor_begin(struct encryptor *self, const struct keyring_key *key, const char *name,
-                         struct cipher_sink sink);
-MUST err encryptor_take(struct encryptor *self, struct bytes piece);
-MUST err encryptor_end(struct encryptor *self);
+err encryptor_begin(struct encryptor *self, const struct keyring_key *key, const char *name,
+                    struct cipher_sink sink);
+err encryptor_take(struct encryptor *self, struct bytes piece);
+err encryptor_end(struct encryptor *self);
 void encryptor_done(struct encryptor *self);
 
 /* Set the first four fields, and leave the others zero. */
@@ -58,6 +58,6 @@ struct decryptor {
  * object without encryption passes unchanged, if the keyring allows that.
  * Fail: ERR_ACCESS if the keyring or the version does not fit; ERR_MISMATCH for another name;
  * ERR_CORRUPT. */
-MUST err decryptor_take(struct decryptor *self, struct bytes piece);
-MUST err decryptor_end(struct decryptor *self);
+err decryptor_take(struct decryptor *self, struct bytes piece);
+err decryptor_end(struct decryptor *self);
 void decryptor_done(struct decryptor *self);

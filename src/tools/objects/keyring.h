@@ -31,9 +31,9 @@ struct keyring {
 };
 
 /* Each initializes the keyring, also if it fails. Fail: ERR_USAGE. */
-MUST err keyring_parse(struct keyring *self, const char *path, struct bytes text);
+err keyring_parse(struct keyring *self, const char *path, struct bytes text);
 /* A path of NULL gives a keyring that encrypts nothing. */
-MUST err keyring_load(struct keyring *self, const char *path);
+err keyring_load(struct keyring *self, const char *path);
 /* Wipes the keys. */
 void keyring_done(struct keyring *self);
 

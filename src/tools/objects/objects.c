@@ -286,7 +286,7 @@ err objects_list_sparse(struct objects *self, const char *folder, const char *st
 err objects_delete(struct objects *self, const char *name)
 {
     TRY(begin_call(self, "delete", name));
-    return self->kind->delete (self, name);
+    return self->kind->delete(self, name);
 }
 
 /* Servers refuse a batch in many ways, and some only in part. Single deletions then either do the

@@ -70,7 +70,7 @@ struct objects *objects_new(const char *place, const struct objects_settings *se
 void objects_free(struct objects *self);
 /* Comes before all calls below, and may be repeated after a failure. It sends no request to S3.
  * Fails also: ERR_USAGE if the place or a setting is wrong. */
-MUST err objects_open(struct objects *self);
+err objects_open(struct objects *self);
 /* The last failure as one printable line, such as "cannot write /backups/a: Permission denied". */
 const char *objects_failure(const struct objects *self);
 /* Whether BACKUP_KEY_FILE is not set, and a read has met an encrypted object. */
@@ -83,7 +83,7 @@ struct objects_keys {
     uint64_t reading; /* changes with the set of keys that decrypt; 0 without a key file */
 };
 /* What the key file holds now. Fails: ERR_ACCESS. */
-MUST err objects_keys(struct objects *self, struct objects_keys *ret_keys);
+err objects_keys(struct objects *self, struct objects_keys *ret_keys);
 /* Later puts use the key with that ID, or no key for 0, in place of the first of the key file. They
  * fail with ERR_ACCESS if the file could not read the result. NULL ends this. */
 void objects_pin_key(struct objects *self, const uint64_t *id);
@@ -91,7 +91,7 @@ void objects_pin_key(struct objects *self, const uint64_t *id);
 /* The place without a slash at its end, for messages. */
 const char *objects_place(const struct objects *self);
 
-MUST err objects_put(struct objects *self, const char *name, struct bytes content);
+err objects_put(struct objects *self, const char *name, struct bytes content);
 /* Repeats the put of a small object that exists, to learn whether the server heeds If-None-Match.
  * Sends one request, and gives up after two seconds of silence. Does nothing in a folder. */
 void objects_probe_conditions(struct objects *self, const char *name, struct bytes content);
@@ -101,10 +101,10 @@ bool objects_heeds_conditions(const struct objects *self);
 /* A put in pieces. The handle may serve other calls meanwhile. An upload to S3 holds up to 8 MiB.
  * After an error, only objects_upload_free is allowed. ERR_EXISTS comes from the finish, and so
  * does ERR_AGAIN: only a new upload can succeed. objects_put begins that one itself. */
-MUST err objects_upload_new(struct objects *objects, const char *name,
-                            struct objects_upload **ret_upload);
-MUST err objects_upload_write(struct objects_upload *self, struct bytes piece);
-MUST err objects_upload_finish(struct objects_upload *self);
+err objects_upload_new(struct objects *objects, const char *name,
+                       struct objects_upload **ret_upload);
+err objects_upload_write(struct objects_upload *self, struct bytes piece);
+err objects_upload_finish(struct objects_upload *self);
 /* Discards the upload unless it has finished. Takes NULL. */
 void objects_upload_free(struct objects_upload *self);
 
@@ -112,23 +112,23 @@ void objects_upload_free(struct objects_upload *self);
  * `take` ends the call and is its result. `take` must not use this handle.
  * An encrypted object fails also: ERR_CORRUPT if it was changed or cut; ERR_MISMATCH if it was
  * renamed; ERR_ACCESS if it needs another key or a newer release. */
-MUST err objects_get(struct objects *self, const char *name,
-                     err (*take)(void *ctx, struct bytes piece), void *ctx);
+err objects_get(struct objects *self, const char *name, err (*take)(void *ctx, struct bytes piece),
+                void *ctx);
 /* Appends the object to `content`. Fails also: ERR_LIMIT, at the buffer's limit. */
-MUST err objects_get_all(struct objects *self, const char *name, struct buf *content);
+err objects_get_all(struct objects *self, const char *name, struct buf *content);
 
 /* Visits what lies directly in a folder ("" is the top), in the byte order of the names; a folder
  * sorts as if '/' ended its name. Begins behind the name `after`, which may be "". A folder that
  * does not exist is empty. Names that no object may have are left out.
  * An error from `visit` ends the call and is its result. `visit` may use this handle. */
-MUST err objects_list(struct objects *self, const char *folder, const char *after,
-                      err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
+err objects_list(struct objects *self, const char *folder, const char *after,
+                 err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
 /* The same for a folder from which many objects were deleted. A versioned bucket passes over the
  * delete marker of each, so this waits for minutes. A bucket lists only the names that begin with
  * `stem`, which is the only way to limit that work. For a local folder, `stem` must be "". */
-MUST err objects_list_sparse(struct objects *self, const char *folder, const char *stem,
-                             const char *after,
-                             err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
+err objects_list_sparse(struct objects *self, const char *folder, const char *stem,
+                        const char *after,
+                        err (*visit)(void *ctx, const struct objects_entry *entry), void *ctx);
 
 /* Waits at least a moment, and until that monotonic time. Returns false after a stop. */
 bool objects_wait_until(const struct objects *self, uint64_t until_ms);
@@ -138,10 +138,10 @@ bool objects_wait_until(const struct objects *self, uint64_t until_ms);
 bool objects_await_listing(const struct objects *self, uint64_t since_ms);
 
 /* Deleting a missing object is no error. */
-MUST err objects_delete(struct objects *self, const char *name);
+err objects_delete(struct objects *self, const char *name);
 /* Deletes up to OBJECTS_DELETE_MAX objects in no certain order, with one request if the server can.
  * After an error, each of them may exist or not. */
-MUST err objects_delete_many(struct objects *self, const char *const *names, size_t count);
+err objects_delete_many(struct objects *self, const char *const *names, size_t count);
 
 /* For AUTO. */
 static inline void objects_freep(struct objects **self)

@@ -48,5 +48,5 @@ extern const struct objects_kind objects_kind_folder;
 extern const struct objects_kind objects_kind_s3;
 
 /* Records "cannot VERB PLACE/NAME: REASON" and returns `error`. The name may be "". */
-MUST err objects_fail(struct objects *self, err error, const char *verb, const char *name,
-                      const char *reason, ...) __attribute__((format(printf, 5, 6)));
+err objects_fail(struct objects *self, err error, const char *verb, const char *name,
+                 const char *reason, ...) __attribute__((format(printf, 5, 6)));

@@ -15,7 +15,6 @@
 
 /* `were_refused`: the server has refused the credentials of the last attempt.
  * Fails: ERR_UNREACHABLE if another attempt could succeed; else ERR_ACCESS. */
-MUST err s3_credentials_get(const struct s3_settings *settings,
-                            const struct objects_settings *limits, bool were_refused,
-                            struct arena *arena, struct s3_credentials *ret_credentials,
-                            const char **ret_reason);
+err s3_credentials_get(const struct s3_settings *settings, const struct objects_settings *limits,
+                       bool were_refused, struct arena *arena,
+                       struct s3_credentials *ret_credentials, const char **ret_reason);

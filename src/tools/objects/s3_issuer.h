@@ -36,18 +36,18 @@ static inline err s3_issue_fail(struct s3_issue *self, err error, const char *re
 /* Each fails with ERR_UNREACHABLE if another attempt could succeed, and else with ERR_ACCESS. */
 
 /* Runs a profile's credential_process, without a shell. It shares our stderr. */
-MUST err s3_issue_by_process(struct s3_issue *self, const char *command);
+err s3_issue_by_process(struct s3_issue *self, const char *command);
 /* Takes what such a process has printed. */
-MUST err s3_issue_read_output(struct s3_issue *self, struct bytes output);
+err s3_issue_read_output(struct s3_issue *self, struct bytes output);
 /* Takes the fields that a process and a container's agent have in common. */
 void s3_issue_take_json(struct s3_issue *self, const struct json *object, const char *token_name);
 /* The words of a command, quoted as for a shell, and then NULL. NULL if a quote is left open. */
 char **s3_command_words(const char *command, struct arena *arena);
 
 /* Asks the agent of EKS Pod Identity or ECS, never through a proxy. */
-MUST err s3_issue_by_container(struct s3_issue *self, const struct s3_container *container,
-                               const char *ca_bundle);
+err s3_issue_by_container(struct s3_issue *self, const struct s3_container *container,
+                          const char *ca_bundle);
 
 /* Trades the token in a file for a role's credentials, with STS's AssumeRoleWithWebIdentity. */
-MUST err s3_issue_by_web_identity(struct s3_issue *self, const struct s3_web_identity *identity,
-                                  const char *ca_bundle);
+err s3_issue_by_web_identity(struct s3_issue *self, const struct s3_web_identity *identity,
+                             const char *ca_bundle);

@@ -40,4 +40,4 @@ void s3_client_free(struct s3_client *self);
 
 /* Fails: with the errors of objects.h; ERR_EXISTS for a failed precondition; ERR_UNSUPPORTED if the
  * server lacks a feature; with the error of `take`. */
-MUST err s3_request_run(struct s3_request *self, struct s3_client *client);
+err s3_request_run(struct s3_request *self, struct s3_client *client);

@@ -50,10 +50,10 @@ struct s3_identity {
 };
 
 /* `place` begins with "s3://", and no slash ends it. */
-MUST err s3_settings_load(const char *place, struct arena *arena, struct s3_settings *ret_settings,
-                          const char **ret_reason);
-MUST err s3_identity_load(const struct s3_settings *settings, struct arena *arena,
-                          struct s3_identity *ret_identity, const char **ret_reason);
+err s3_settings_load(const char *place, struct arena *arena, struct s3_settings *ret_settings,
+                     const char **ret_reason);
+err s3_identity_load(const struct s3_settings *settings, struct arena *arena,
+                     struct s3_identity *ret_identity, const char **ret_reason);
 /* Whether they are complete, and safe to put into a header. */
 bool s3_credentials_are_valid(const struct s3_credentials *self);
 

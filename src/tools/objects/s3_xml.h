@@ -30,4 +30,4 @@ struct s3_document {
 extern const struct s3_document s3_document_empty;
 
 /* Fails: ERR_SYNTAX, also for a document type, whose entities could fill the memory. */
-MUST err s3_document_read(struct bytes xml, struct arena *arena, struct s3_document *ret_document);
+err s3_document_read(struct bytes xml, struct arena *arena, struct s3_document *ret_document);

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <curl/curl.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Comes before any other call of libcurl, and may be repeated. */

@@ -28,15 +28,15 @@ struct export_options {
 };
 
 /* Reads --target-version; "" gives major 0. Fails: ERR_USAGE. */
-MUST err export_target_parse(const char *text, struct arena *arena,
-                             struct cluster_version *ret_target, const char **ret_reason);
+err export_target_parse(const char *text, struct arena *arena, struct cluster_version *ret_target,
+                        const char **ret_reason);
 
 /* No server may run on it. Fails: ERR_NOT_FOUND, ERR_LOCKED, ERR_CORRUPT, ERR_DISK_FULL, … */
-MUST err export_run(const struct export_options *options, struct arena *arena, bool *ret_is_new,
-                    const char **ret_reason);
+err export_run(const struct export_options *options, struct arena *arena, bool *ret_is_new,
+               const char **ret_reason);
 
 /* The store alone, as a snapshot in a file that is written beside and then named. The member may be
  * running. A directory of etcd is taken over first if `may_take_over` is set. remove_store is not
  * looked at. Fails: as export_run. */
-MUST err export_db(const struct export_options *options, const char *file, struct arena *arena,
-                   const char **ret_reason);
+err export_db(const struct export_options *options, const char *file, struct arena *arena,
+              const char **ret_reason);

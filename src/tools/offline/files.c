@@ -267,7 +267,7 @@ uint64_t offline_tree_bytes(const char *path, unsigned depth, struct arena *aren
     if (!depth ||
         io_open(offline_fs(), IO_CWD, path, IO_READ | IO_DIRECTORY | IO_FOLLOW, 0, &dir).code)
         return stat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
-    (void)io_list(offline_fs(), dir, &names).code;
+    (void)io_list(offline_fs(), dir, &names);
     io_close(offline_fs(), dir);
     for (size_t i = 0; i < names.count; i++)
         bytes += offline_tree_bytes(arena_printf(arena, "%s/%s", path, names.names[i].text),

@@ -16,5 +16,5 @@ struct identity {
 
 /* data_dir may also be a folder `member` that was moved away. wal_dir may be "".
  * Fails: as wal_log_open and wal_log_entries. */
-MUST err identity_read(const char *data_dir, const char *wal_dir, struct arena *arena,
-                       struct identity *ret_identity);
+err identity_read(const char *data_dir, const char *wal_dir, struct arena *arena,
+                  struct identity *ret_identity);

@@ -17,11 +17,10 @@ struct kept_changes {
 /* The file has passed bolt_file_check, and a load. bumped_revision: as for storage_build_bump, or
  * 0. Holds each compacted key in memory while it runs. The caller calls kept_changes_done also
  * after a failure. Fails: ERR_CORRUPT. */
-MUST err kept_changes_find(struct kept_changes *self, const struct bolt_file *file,
-                           int64_t bumped_revision);
+err kept_changes_find(struct kept_changes *self, const struct bolt_file *file,
+                      int64_t bumped_revision);
 void kept_changes_done(struct kept_changes *self);
 
 /* Visits them in order, as entries of etcd's bucket "key". Fails: as `visit`; ERR_CORRUPT. */
-MUST err kept_changes_visit(const struct kept_changes *self,
-                            err (*visit)(void *ctx, struct bytes key, struct bytes value),
-                            void *ctx);
+err kept_changes_visit(const struct kept_changes *self,
+                       err (*visit)(void *ctx, struct bytes key, struct bytes value), void *ctx);

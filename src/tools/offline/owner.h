@@ -15,7 +15,7 @@ struct owner {
 };
 
 /* Reads "NAME", "UID" or "UID:GID". Fails: ERR_NOT_FOUND. */
-MUST err owner_parse(const char *text, struct owner *ret_owner);
+err owner_parse(const char *text, struct owner *ret_owner);
 
 /* The first of these that applies to `data_dir`, an absolute path:
  *  1. the owner of the directory, if it exists and that owner is not root;

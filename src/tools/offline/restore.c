@@ -334,7 +334,7 @@ static err copy_member(struct restoring *self, const struct export_options *memb
     const char *db = arena_printf(self->arena, "%s/db", self->unfinished);
     TRY(export_db(member, db, self->arena, self->ret_reason));
     err e = snapshot_file_open(&self->file, db, self->arena, self->ret_reason);
-    (void)io_unlink(&io_fs_real, IO_CWD, db).code;
+    (void)io_unlink(&io_fs_real, IO_CWD, db);
     return e;
 }
 
@@ -457,7 +457,7 @@ static err give_name(struct restoring *self)
             err_ok(e) || io_rename(offline_fs(), IO_CWD, member, IO_CWD, self->unfinished).code;
     }
     if (err_ok(e) && *self->wal_apart) /* harmless if it stays */
-        (void)io_unlink(&io_fs_real, IO_CWD, arena_printf(self->arena, "%s/wal-dir", member)).code;
+        (void)io_unlink(&io_fs_real, IO_CWD, arena_printf(self->arena, "%s/wal-dir", member));
     return e.code ? refuse(self, e, arena_printf(self->arena, "cannot name %s", member)) : OK;
 }
 
@@ -497,14 +497,14 @@ static void discard(struct restoring *self)
     if (self->has_name)
         return;
     if (*self->wal_apart && wal_is_left_over(self))
-        (void)offline_empty_dir(IO_CWD, self->wal, 1).code;
-    (void)offline_empty_dir(IO_CWD, self->unfinished, MEMBER_DEPTH + 1).code;
+        (void)offline_empty_dir(IO_CWD, self->wal, 1);
+    (void)offline_empty_dir(IO_CWD, self->unfinished, MEMBER_DEPTH + 1);
     if (self->sets_aside && set_aside_revert(&self->aside).code)
         return;
     if (!set_aside_whereabouts(self->data, self->arena))
-        (void)io_rmdir(&io_fs_real, IO_CWD, self->unfinished).code;
+        (void)io_rmdir(&io_fs_real, IO_CWD, self->unfinished);
     if (self->made_data)
-        (void)io_rmdir(&io_fs_real, IO_CWD, self->data).code;
+        (void)io_rmdir(&io_fs_real, IO_CWD, self->data);
 }
 
 static void tell_whereabouts(struct restoring *self)

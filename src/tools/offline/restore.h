@@ -60,5 +60,5 @@ const char *restore_token(const struct restore_options *options, struct arena *a
 bool restore_is_v2_backup(const char *path, struct arena *arena);
 /* Whether the data directory holds a member, or a restore that has not finished. */
 bool restore_finds_member(const char *data_dir, struct arena *arena);
-MUST err restore_run(const struct restore_options *options, struct arena *arena,
-                     const char **ret_reason);
+err restore_run(const struct restore_options *options, struct arena *arena,
+                const char **ret_reason);

@@ -176,7 +176,7 @@ static err write_draft(struct rewriting *self, int dir)
         e = io_sync(fs, file);
     io_close(fs, file);
     if (e.code)
-        (void)io_unlink(fs, dir, DRAFT_NAME).code;
+        (void)io_unlink(fs, dir, DRAFT_NAME);
     return e;
 }
 

@@ -18,13 +18,13 @@ struct rewrite_options {
 
 /* Whose data directory it is. Fails: ERR_NOT_FOUND if it is neither's. */
 enum data_dir_kind { DATA_DIR_OURS, DATA_DIR_OF_ETCD };
-MUST err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind *ret_kind,
-                       const char **ret_reason);
+err data_dir_kind(const char *data_dir, struct arena *arena, enum data_dir_kind *ret_kind,
+                  const char **ret_reason);
 /* Writes etcd's file anew, without its free pages. The new file gets the old one's name only when
  * all of it is on the disk. *ret_before, *ret_after: bytes of the file.
  * Fails: ERR_LOCKED, ERR_CORRUPT, ERR_DISK_FULL, … */
-MUST err rewrite_run(const struct rewrite_options *options, struct arena *arena,
-                     uint64_t *ret_before, uint64_t *ret_after, const char **ret_reason);
+err rewrite_run(const struct rewrite_options *options, struct arena *arena, uint64_t *ret_before,
+                uint64_t *ret_after, const char **ret_reason);
 /* Sets the storage version in place (bolt_commit); "" removes it. Fails: as rewrite_run. */
-MUST err rewrite_version(const struct rewrite_options *options, const char *version,
-                         struct arena *arena, const char **ret_reason);
+err rewrite_version(const struct rewrite_options *options, const char *version, struct arena *arena,
+                    const char **ret_reason);

@@ -215,7 +215,7 @@ static err replay_log(struct salvage *self)
         if (e.code)
             return refuse(self, e, "cannot apply the write-ahead log to", result->store_dir);
     }
-    (void)wal_log_term(self->log, result->index, &result->term).code; /* else the store's holds */
+    (void)wal_log_term(self->log, result->index, &result->term); /* else the store's holds */
     return OK;
 }
 
@@ -277,7 +277,7 @@ static struct salvage_glance glance_once(const struct salvage_options *options, 
     if (child > 0)
         (void)TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
     else
-        (void)salvage_run(options, arena, result, &unused).code;
+        (void)salvage_run(options, arena, result, &unused);
     const struct salvage_glance found = {result->revision, result->has_auth,
                                          result->newer_db != NULL};
     (void)munmap(result, sizeof(*result));

@@ -35,8 +35,8 @@ struct salvage_result {
 /* Fails: ERR_NOT_FOUND if there is no store; ERR_LOCKED if the member runs; ERR_EXISTS if the file
  * does; ERR_MISMATCH if a log to replay does not continue the store; ERR_USAGE if
  * `wal_dir` should name that log; ERR_CORRUPT; errors of files. */
-MUST err salvage_run(const struct salvage_options *options, struct arena *arena,
-                     struct salvage_result *ret_result, const char **ret_reason);
+err salvage_run(const struct salvage_options *options, struct arena *arena,
+                struct salvage_result *ret_result, const char **ret_reason);
 
 struct salvage_glance {
     int64_t revision; /* 0: the data cannot be read */

@@ -234,7 +234,7 @@ static void remove_copy(const struct set_aside *self, const char *holder)
         (void)io_rename(offline_fs(), IO_CWD, below(holder, self->copy_name, self->arena), IO_CWD,
                         copying)
             .code;
-    (void)offline_remove_tree(IO_CWD, copying, 0).code;
+    (void)offline_remove_tree(IO_CWD, copying, 0);
 }
 
 err set_aside_revert(struct set_aside *self)
@@ -249,7 +249,7 @@ err set_aside_revert(struct set_aside *self)
     if (self->segments.count)
         remove_copy(self, self->folder ?: member_of(self));
     if (self->folder)
-        (void)io_rmdir(&io_fs_real, IO_CWD, TAKE(self->folder)).code;
+        (void)io_rmdir(&io_fs_real, IO_CWD, TAKE(self->folder));
     return OK;
 }
 
@@ -271,7 +271,7 @@ static void read_store(const char *folder, struct arena *arena, struct store_mar
         return;
     const char *dir = below(parent, storage_store_name(index, "", name), arena);
     if (err_ok(store_mark_read(&io_fs_real, dir, mark)))
-        (void)store_history_read(&io_fs_real, dir, mark->log_id, history).code;
+        (void)store_history_read(&io_fs_real, dir, mark->log_id, history);
 }
 
 static bool has_log_id(const char *dir, uint64_t id)
@@ -368,7 +368,7 @@ void set_aside_histories(const char *data_dir, struct arena *arena, struct histo
     AUTO(io_names_done) struct io_names names = {0};
     const char *parent = below(data_dir, SET_ASIDE_FOLDER, arena);
     note_history(below(data_dir, "member", arena), arena, history);
-    (void)list(parent, &names).code;
+    (void)list(parent, &names);
     for (size_t i = names.count; i-- > 0;)
         note_history(below(parent, names.names[i].text, arena), arena, history);
 }
@@ -385,7 +385,7 @@ const char *set_aside_last_used(const struct set_aside *self, const char **ret_w
     struct arena *arena = self->arena;
     const char *parent = below(self->data_dir, SET_ASIDE_FOLDER, arena);
     const char *folder = member_of(self), *wal = self->wal_apart;
-    (void)list(parent, &names).code;
+    (void)list(parent, &names);
     for (size_t i = names.count; !was_used(folder, wal, arena);) {
         if (i == 0)
             return NULL;

@@ -34,14 +34,13 @@ struct set_aside {
 
 /* Whether the member is stopped, and can be moved. wal_inside: the path of --wal-dir within
  * DATA/member, or NULL. Fails: ERR_LOCKED; ERR_USAGE. */
-MUST err set_aside_check(const struct set_aside *self, const char *wal_inside,
-                         const char **ret_reason);
+err set_aside_check(const struct set_aside *self, const char *wal_inside, const char **ret_reason);
 /* Does nothing if there is neither a member nor a log. Durable on return. After a failure, call
  * set_aside_revert. Fails: ERR_LOCKED; errors of files. */
-MUST err set_aside_run(struct set_aside *self, const char **ret_reason);
+err set_aside_run(struct set_aside *self, const char **ret_reason);
 /* Puts back what set_aside_run has moved, and removes a log that was made in its place. If that
  * fails too, `folder` may still hold the member. */
-MUST err set_aside_revert(struct set_aside *self);
+err set_aside_revert(struct set_aside *self);
 void set_aside_done(struct set_aside *self);
 
 struct set_aside_list {
@@ -54,7 +53,7 @@ struct set_aside_list {
 };
 
 /* Leaves out folders that have only a log. Fails: errors of files. */
-MUST err set_aside_list(const char *data_dir, struct arena *arena, struct set_aside_list *ret_list);
+err set_aside_list(const char *data_dir, struct arena *arena, struct set_aside_list *ret_list);
 /* In a member's folder: the newest copy of its store's log, else the first copy, else "". */
 const char *set_aside_log_copy(const char *folder, struct arena *arena);
 /* For people: where the member is, if a restore has set it aside and has not finished; else NULL.

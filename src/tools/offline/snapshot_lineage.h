@@ -15,8 +15,8 @@ struct snapshot_position {
 };
 
 /* Of a file that has passed bolt_file_check. Fails: ERR_CORRUPT, ERR_NOT_FOUND. */
-MUST err snapshot_position_read(const struct snapshot_file *file,
-                                struct snapshot_position *ret_position);
+err snapshot_position_read(const struct snapshot_file *file,
+                           struct snapshot_position *ret_position);
 /* By revision, then by compaction, then by index. Leases, users and members change without a
  * revision, and etcd 3.4 compacts without raising its index. */
 int snapshot_position_compare(const struct snapshot_position *a, const struct snapshot_position *b);

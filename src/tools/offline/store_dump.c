@@ -54,7 +54,7 @@ err store_dump_write(const struct store_dump *self, int dir, const char *name, s
     if (err_ok(e))
         e = io_replace(&(struct io_replacement){offline_fs(), dir, unfinished, name});
     else
-        (void)io_unlink(offline_fs(), dir, unfinished).code;
+        (void)io_unlink(offline_fs(), dir, unfinished);
     snapshot_source_free(source);
     return e;
 }

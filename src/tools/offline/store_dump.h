@@ -11,5 +11,4 @@ struct store_dump {
 
 /* The file is written as NAME.tmp, synced and renamed. The caller syncs the directory.
  * Fails: ERR_CORRUPT if the store is damaged; errors of files. */
-MUST err store_dump_write(const struct store_dump *self, int dir, const char *name,
-                          struct arena *arena);
+err store_dump_write(const struct store_dump *self, int dir, const char *name, struct arena *arena);

@@ -111,7 +111,7 @@ static err digest_of(struct snapshot_output *self, uint64_t bytes, struct snapsh
             snapshot_digest_take(digest, bytes_of(piece, len));
             self->read_crc = crc32c(self->read_crc, bytes_of(piece, len));
         }
-        (void)io_range(&io_fs_real, self->file.file, IO_RANGE_DROP, at, len).code;
+        (void)io_range(&io_fs_real, self->file.file, IO_RANGE_DROP, at, len);
         at += len;
         progress_set(at, bytes);
     }
@@ -130,7 +130,7 @@ err snapshot_output_check(struct snapshot_output *self, uint64_t bytes, struct a
         return ERR_CORRUPT;
     TRY(io_sync(&io_fs_real, self->file.file));
     /* What the page cache holds is what was written, not what arrived. */
-    (void)io_range(&io_fs_real, self->file.file, IO_RANGE_DROP, 0, bytes).code;
+    (void)io_range(&io_fs_real, self->file.file, IO_RANGE_DROP, 0, bytes);
     err e = snapshot_digest_init(&digest) ? digest_of(self, bytes, &digest) : ERR_IO;
     if (err_ok(e) && !(snapshot_digest_is_there(&digest) && snapshot_digest_is_right(&digest)))
         e = ERR_MISMATCH;
@@ -181,7 +181,7 @@ static err name_it(struct snapshot_output *self, int *old)
 err snapshot_output_publish(struct snapshot_output *self)
 {
     int old = -1;
-    (void)io_open(&io_fs_real, IO_CWD, self->path, IO_READ | IO_WRITE, 0, &old).code;
+    (void)io_open(&io_fs_real, IO_CWD, self->path, IO_READ | IO_WRITE, 0, &old);
     err e = name_it(self, &old);
     if (old >= 0 && err_ok(e) && is_ours_alone(old))
         io_bulk_give_back(&io_fs_real, old);

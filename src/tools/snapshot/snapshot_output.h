@@ -20,15 +20,15 @@ struct snapshot_output {
 };
 
 /* Fails: as io_open; ERR_USAGE where something other than a plain file has the name. */
-MUST err snapshot_output_open(struct snapshot_output *self, const char *path, struct arena *arena);
+err snapshot_output_open(struct snapshot_output *self, const char *path, struct arena *arena);
 /* Makes it durable and reads it back from the device, against the SHA-256 at its end: a disk that
  * lost a part of it is found out before anybody relies on the file.
  * *ret_revision: of its last change. Fails: ERR_MISMATCH, ERR_CORRUPT, ERR_DISK_FULL, ERR_IO. */
-MUST err snapshot_output_check(struct snapshot_output *self, uint64_t bytes, struct arena *arena,
-                               int64_t *ret_revision);
+err snapshot_output_check(struct snapshot_output *self, uint64_t bytes, struct arena *arena,
+                          int64_t *ret_revision);
 /* Gives it its name, durably. What had the name before gives its room back in pieces, unless
  * somebody is still reading it. If the rename fails and leaves no such file, the new one stays as
  * `scratch`, and stderr says so. */
-MUST err snapshot_output_publish(struct snapshot_output *self);
+err snapshot_output_publish(struct snapshot_output *self);
 /* Closes it; what was not published is gone. */
 void snapshot_output_done(struct snapshot_output *self);

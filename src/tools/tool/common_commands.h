@@ -3,11 +3,14 @@
 
 #include "tool/command.h"
 
-#define COMMON_COMMAND(name_, arguments, takes_arguments_, brief_)                              \
-    {                                                                                           \
-        .name = #name_, .use = #name_ " " arguments, .brief = (brief_), .group = GROUP_UTILITY, \
-        .run = command_run_##name_, .takes_arguments = (takes_arguments_), .offline = true      \
-    }
+#define COMMON_COMMAND(name_, arguments, takes_arguments_, brief_) \
+    {.name = #name_,                                               \
+     .use = #name_ " " arguments,                                  \
+     .brief = (brief_),                                            \
+     .group = GROUP_UTILITY,                                       \
+     .run = command_run_##name_,                                   \
+     .takes_arguments = (takes_arguments_),                        \
+     .offline = true}
 
 #define COMMAND_COMPLETION                                                 \
     COMMON_COMMAND(completion, "[bash|zsh|fish|powershell] [flags]", true, \

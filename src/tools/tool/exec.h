@@ -9,8 +9,8 @@
 
 /* words: at least one. extra: more of the environment, "NAME=value".
  * Fails: ERR_NOT_FOUND, ERR_IO; *ret_why says it in Go's words. */
-MUST err exec_start(struct strings words, struct strings extra, struct arena *arena, pid_t *ret_pid,
-                    const char **ret_why);
+err exec_start(struct strings words, struct strings extra, struct arena *arena, pid_t *ret_pid,
+               const char **ret_why);
 /* Waits for its end; the status as waitpid tells it. */
 int exec_wait(pid_t pid);
 /* "exit status 3", "signal: killed"; NULL of success. */

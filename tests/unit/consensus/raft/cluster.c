@@ -155,7 +155,7 @@ static void save_state(struct cluster *self, struct member *m, bool compact)
     raft_memory_storage_set_snapshot(m->storage, &m->state);
     uint64_t keep = prng_below(&self->prng, 6);
     if (compact && m->state.index > keep)
-        (void)raft_memory_storage_compact(m->storage, m->state.index - keep).code;
+        (void)raft_memory_storage_compact(m->storage, m->state.index - keep);
 }
 
 static void note_applied(struct cluster *self, const struct raft_entry *entry)
@@ -191,7 +191,7 @@ static void apply(struct cluster *self, struct member *m, const struct raft_entr
         CHECK(err_ok(e));
         /* A change that is not legal is refused by everyone alike. */
         struct raft_conf_state conf = m->state.conf_state;
-        (void)raft_apply_conf_change(m->raft, &change, &conf).code;
+        (void)raft_apply_conf_change(m->raft, &change, &conf);
         m->state.conf_state = conf;
         if (entry->index > self->conf_index) {
             self->conf_index = entry->index;
@@ -308,7 +308,7 @@ static void respond(struct cluster *self, struct member *m, const struct raft_me
     for (size_t i = 0; i < work->response_count; i++) {
         const struct raft_message *response = &work->responses[i];
         if (response->to == m->id)
-            (void)raft_step_local(m->raft, response).code;
+            (void)raft_step_local(m->raft, response);
         else
             post(self, response);
     }
@@ -361,7 +361,7 @@ static void deliver(struct cluster *self)
         post(self, message);
     bool arrives = to->alive && !cut && !chance(self, 30);
     if (arrives) {
-        (void)raft_step(to->raft, message).code;
+        (void)raft_step(to->raft, message);
         observe(self, to);
     }
     report(self, message, arrives);
@@ -381,7 +381,7 @@ static void change_members(struct cluster *self, struct member *m)
     }
     if (!v1 && n > 0)
         change.transition = (enum raft_conf_transition)prng_below(&self->prng, 3);
-    (void)raft_propose_conf_change(m->raft, &change, v1).code;
+    (void)raft_propose_conf_change(m->raft, &change, v1);
 }
 
 static void propose(struct cluster *self, struct member *m)
@@ -393,7 +393,7 @@ static void propose(struct cluster *self, struct member *m)
         (void)snprintf(values[i], sizeof(values[i]), "value %" PRIu64, ++self->next_value);
         entries[i].data = bytes_str(values[i]);
     }
-    (void)raft_propose_entries(m->raft, entries, n).code;
+    (void)raft_propose_entries(m->raft, entries, n);
 }
 
 static void cut_links(struct cluster *self)
@@ -578,7 +578,7 @@ static void quiesce(struct cluster *self)
             struct raft_message *message = mail_take(&self->wire, 0);
             struct member *to = member_of(self, message->to);
             if (to->alive)
-                (void)raft_step(to->raft, message).code;
+                (void)raft_step(to->raft, message);
             report(self, message, to->alive);
             raft_message_free(message);
             busy = true;

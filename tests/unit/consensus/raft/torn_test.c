@@ -53,7 +53,7 @@ static void settle(bool (*arrives)(struct raft_message *message))
             return;
         struct raft_message message = *messages[delivered++];
         if (!arrives || arrives(&message))
-            (void)raft_step(members[message.to].raft, &message).code;
+            (void)raft_step(members[message.to].raft, &message);
     }
 }
 
@@ -124,7 +124,7 @@ static void no_applied_write_is_replaced(void **state)
 
     raft_campaign(members[B].raft);
     settle(only_votes_without_a);
-    (void)raft_propose(members[B].raft, BYTES_LIT("write"), NULL).code;
+    (void)raft_propose(members[B].raft, BYTES_LIT("write"), NULL);
     raft_tick(members[B].raft);
     settle(without_a);
     raft_tick(members[B].raft);

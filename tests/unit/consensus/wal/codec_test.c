@@ -138,7 +138,7 @@ static void a_whole_message_survives(void **state)
     /* Cut at each byte it is refused or is another message, and nothing worse. */
     for (size_t len = 0; len < buf.len; len++) {
         arena_reset(&arena);
-        (void)raft_codec_message_decode(bytes_of(buf.data, len), &arena, &back).code;
+        (void)raft_codec_message_decode(bytes_of(buf.data, len), &arena, &back);
     }
     arena_done(&arena);
     buf_done(&buf);

@@ -164,9 +164,9 @@ static struct bytes nth_bytes(struct bytes message, uint32_t number, uint64_t in
 
 static const char *type_text(struct setup *setup, struct bytes field)
 {
-    static const char *const names[] = {
-        [3] = "int64",  [4] = "uint64", [5] = "int32",  [8] = "bool",
-        [9] = "string", [12] = "bytes", [13] = "uint32"};
+    static const char *const names[] = {[3] = "int64",  [4] = "uint64", [5] = "int32",
+                                        [8] = "bool",   [9] = "string", [12] = "bytes",
+                                        [13] = "uint32"};
     uint64_t type = one_number(field, 5, 0);
     if (type == 11 || type == 14)
         return one_text(setup, field, 6) + 1;

@@ -134,7 +134,7 @@ static void pass(void)
         }
     }
     bool are_queued = false;
-    for (unsigned class = 0; class < 4; class ++) {
+    for (unsigned class = 0; class < 4; class++) {
         struct call *call;
         while ((call = first_queued(class)) && has_room(class)) {
             call->state = ARRIVING;
@@ -148,7 +148,7 @@ static void pass(void)
 static void compare(const struct front_conn *conn)
 {
     size_t bytes = 0;
-    for (unsigned class = 0; class < 4; class ++)
+    for (unsigned class = 0; class < 4; class++)
         bytes += bytes_of_class(class);
     assert_int_equal(window_loans_bytes(&front.admission.loans), bytes);
     for (const struct call *call = calls; call < calls + CALLS; call++)

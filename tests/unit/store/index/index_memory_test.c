@@ -59,8 +59,8 @@ static int order_keys(const void *a, const void *b)
 
 static double bytes_a_key(enum key_form form, enum key_order order)
 {
-    uint8_t(*keys)[KEY_BYTES] = mmap(NULL, (size_t)KEYS * KEY_BYTES, PROT_READ | PROT_WRITE,
-                                     MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    uint8_t (*keys)[KEY_BYTES] = mmap(NULL, (size_t)KEYS * KEY_BYTES, PROT_READ | PROT_WRITE,
+                                      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     assert_true(keys != MAP_FAILED);
     for (uint64_t i = 0; i < KEYS; i++)
         make_key(keys[i], form, i);

@@ -411,7 +411,7 @@ static void ask_range(struct history *self, const struct mvcc_range_options *opt
     struct mvcc_pin pin;
     size_t given = 0;
     expect(self, options, seq, &expected);
-    MUST_OK(mvcc_pin_take(mvcc_store_pins(rig->store), seq, self->now_ms, &pin));
+    mvcc_pin_take(mvcc_store_pins(rig->store), seq, self->now_ms, &pin);
     struct mvcc_range_options hinted = *options;
     add_hint(self, &hinted, seq);
     mvcc_range_init(&range, &hinted, seq);

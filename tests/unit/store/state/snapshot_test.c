@@ -70,7 +70,7 @@ static void random_step(struct rig *rig, struct prng *prng)
     else if (choice < 18)
         random_bucket_change(rig, prng);
     else if (choice == 18 && revision > 20)
-        (void)mvcc_store_compact(rig->store, revision - (int64_t)prng_below(prng, 15)).code;
+        (void)mvcc_store_compact(rig->store, revision - (int64_t)prng_below(prng, 15));
     rig_publish(rig);
     rig_reclaim(rig);
     rig_flush(rig);

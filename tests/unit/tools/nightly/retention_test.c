@@ -138,8 +138,7 @@ static void check_rotation_with(struct trial *self, struct retention_item *new)
 static void check_rotation(struct trial *self)
 {
     check_rotation_with(self, NULL);
-    for (struct retention_item *new = self->items; new < self->items + self->request.count;
-         new ++) {
+    for (struct retention_item *new = self->items; new < self->items + self->request.count; new++) {
         if (self->word[new - self->items] != 'd')
             continue;
         new->is_new = true;
