@@ -59,6 +59,18 @@ coracle_proto_dep = declare_dependency(
   sources: [coracle_proto[0], coracle_proto[1]],
   dependencies: proto_dep)
 
+# The facts and the advice of `etcdctl recover`.
+recover_proto = custom_target('recover-proto',
+  input: 'recoverpb.proto',
+  output: ['recoverpb.pb-c.h', 'recoverpb.pb-c.c'],
+  command: [protoc, '--c_out=@OUTDIR@', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+recover_proto_dep = declare_dependency(
+  link_with: static_library('recover_proto', recover_proto, dependencies: protobufc_dep,
+    c_args: ['-w']),
+  sources: recover_proto[0],
+  include_directories: proto_inc,
+  dependencies: protobufc_dep)
+
 # The formats of profiles and traces, which are no part of etcd's schema.
 observe_proto = custom_target('observe-proto',
   input: ['otlp.proto', 'pprof.proto'],

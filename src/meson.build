@@ -50,8 +50,9 @@ subdir('member/datadir')
 subdir('member/server')
 
 # The work behind the operator's commands.
-subdir('tools/doctor')
 subdir('tools/offline')
+subdir('tools/doctor')
+subdir('tools/recover')
 subdir('tools/objects')
 subdir('tools/archive')
 subdir('tools/tool')

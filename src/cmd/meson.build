@@ -17,7 +17,7 @@ ctl_v2_dep = declare_dependency(dependencies: ctl_v2_deps, link_with: static_lib
 
 # etcdctl but for its main, so that its tests can link it.
 etcdctl_inc = include_directories('.')
-etcdctl_deps = [doctor_dep, tool_dep, ctl_v2_dep, snapshot_dep, conns_dep, m_dep]
+etcdctl_deps = [recover_dep, tool_dep, ctl_v2_dep, snapshot_dep, conns_dep, m_dep]
 etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_alarm.c',
   'etcdctl/cmd_auth.c',
@@ -46,6 +46,7 @@ etcdctl_lib = static_library('etcdctl', files(
   'etcdctl/cmd_member_replace.c',
   'etcdctl/cmd_move_leader.c',
   'etcdctl/cmd_put.c',
+  'etcdctl/cmd_recover.c',
   'etcdctl/cmd_restore.c',
   'etcdctl/cmd_revert.c',
   'etcdctl/cmd_role.c',
@@ -107,17 +108,17 @@ etcdutl_exe = executable('etcdutl', files(
   install: meson.is_cross_build())
 
 backup_moment_src = files('backup/days.c', 'backup/moment.c') # tests link them too
-backup_deps = [nightly_dep, drill_dep, conns_dep]
+backup_deps = [nightly_dep, drill_dep, conns_dep, recover_dep]
 backup_exe = executable('etcd-backup', files(
   'backup/cmd_compare.c',
   'backup/cmd_copies.c',
   'backup/cmd_download.c',
   'backup/cmd_drill.c',
   'backup/cmd_follow.c',
-  'backup/cmd_highest.c',
   'backup/cmd_history.c',
   'backup/cmd_list.c',
   'backup/cmd_nightly.c',
+  'backup/cmd_points.c',
   'backup/cmd_snapshot.c',
   'backup/cmd_verify.c',
   'backup/cmd_version.c',
@@ -131,7 +132,7 @@ backup_exe = executable('etcd-backup', files(
   include_directories: include_directories('.'),
   install: meson.is_cross_build())
 
-etcd_deps = [cli_dep, proxy_dep, server_dep, doctor_dep, offline_dep]
+etcd_deps = [cli_dep, proxy_dep, server_dep, recover_dep, offline_dep]
 etcd_exe = executable('etcd', files(
   'etcd/allocator.c',
   'etcd/cmd_container_health.c',

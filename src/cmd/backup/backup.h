@@ -50,7 +50,12 @@ struct snapshot_options {
 extern const struct flag snapshot_flags[];
 int backup_run_snapshot(struct ctl *ctl, const void *options, struct strings args);
 
-int backup_run_highest(struct ctl *ctl, const void *options, struct strings args);
+struct points_options {
+    int64_t revision, timeline;
+    const char *time;
+};
+extern const struct flag points_flags[];
+int backup_run_points(struct ctl *ctl, const void *options, struct strings args);
 
 struct nightly_options {
     bool check;

@@ -218,6 +218,13 @@ static int call_complete(const struct call *self, struct strings *args, struct a
     return 0;
 }
 
+static const char *loaded_file = "";
+
+const char *settings_file(void)
+{
+    return loaded_file;
+}
+
 int settings_apply(const struct command *root, struct strings *args, struct arena *arena)
 {
     const char **words = ARENA_ARRAY(arena, const char *, args->count + 1), *path = NULL;
@@ -246,13 +253,14 @@ int settings_apply(const struct command *root, struct strings *args, struct aren
     if (!call_parse(&call, root, *args, arena))
         return 0;
     bool needs_settings = call.lacks_archive || strcmp(call.command->name, "nightly") == 0 ||
-                          strcmp(call.command->name, "highest") == 0;
+                          strcmp(call.command->name, "points") == 0;
     if (!path && needs_settings && access(INSTALLED_FILE, F_OK) == 0)
         path = INSTALLED_FILE;
     pair_token_with_key();
     int code = path ? load_files(path, arena) : 0;
     if (code)
         return code;
+    loaded_file = path ?: "";
     if (path && strcmp(path, INSTALLED_FILE) == 0) /* another file's job must not share its state */
         CHECK(setenv("BACKUP_STATE_DIR", STATE_DIR, false) == 0);
     unset_overridden(&call.global, arena);

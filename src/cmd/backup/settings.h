@@ -19,3 +19,5 @@
 /* Takes --config off the arguments, puts the file into the environment, and adds the arguments that
  * variables stand for. Returns an exit code, and has said its error. */
 int settings_apply(const struct command *root, struct strings *args, struct arena *arena);
+/* The file that settings_apply has read; "" if there is none. */
+const char *settings_file(void);

@@ -9,7 +9,12 @@
 #include "doctor/host_paths.h"
 #include "doctor/predecessor.h"
 #include "doctor/stand_in.h"
+#include "etcd/force_traces.h"
+#include "offline/salvage.h"
+#include "recover/own_host.h"
+#include "recover/programs.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -18,7 +23,7 @@ enum { EXIT_SOUND, EXIT_FAILED, EXIT_USAGE };
 struct options {
     int64_t wait_ns;
     bool preflight;
-    const char *settings, *unit, *replaces, *user, *show, *write_out;
+    const char *settings, *unit, *replaces, *user, *show, *seen, *write_out;
 };
 
 static const struct flag flags[] = {
@@ -31,7 +36,9 @@ static const struct flag flags[] = {
     STRING_FLAG(struct options, replaces, "replaces", "", "program that has run the member so far"),
     STRING_FLAG(struct options, user, "user", "", "user who will run the member"),
     STRING_FLAG(struct options, show, "show", "",
-                "only print the service's program, data-dir or wal-dir"),
+                "only print the service's program, data-dir or wal-dir; the highest revision "
+                "that this host shows; or its facts for a recovery"),
+    STRING_FLAG(struct options, seen, "seen", "", "with --show=recovery: as in etcdctl recover"),
     FLAG_ROW_(FLAG_STRING, const char *, struct options, write_out, "write-out", 'w', "simple",
               "output format: simple or json"),
     {0},
@@ -116,6 +123,8 @@ static int examine(const struct host_options *how, const struct options *options
     if (stand_in) {
         host_paths_check(&host);
         stand_in_rehearse(stand_in);
+        if (!options->preflight)
+            host_find_kept(&host);
         host_check_root_password(&host);
         predecessor_compare(&host);
         if (options->preflight)
@@ -130,6 +139,37 @@ static int examine(const struct host_options *how, const struct options *options
         stand_in_linger(stand_in);
     stand_in_free(stand_in);
     return code;
+}
+
+/* For `etcdctl recover`. */
+static int show_recovery(const struct host_options *how, const char *seen, struct arena *arena)
+{
+    Recoverpb__Facts *known;
+    const char *reason;
+    if (facts_parse(seen, time(NULL), arena, &known).code)
+        return refuse("--seen is damaged");
+    struct host AUTO(host_done) host;
+    if (host_open(&host, how, &reason).code)
+        return refuse(reason);
+    programs_print(own_host_look(&host, known), &host.arena);
+    return EXIT_SOUND;
+}
+
+/* For the playbooks, whose restore must begin above it. */
+static int show_revision(const struct host_options *how, struct arena *arena)
+{
+    struct force_trace highest = {0};
+    const char *reason;
+    force_trace_backups(&highest, arena);
+    struct host AUTO(host_done) host;
+    if (host_open(&host, how, &reason).code)
+        return refuse(reason);
+    if (host.has_config) {
+        const struct salvage_options own = {host.config.data_dir, host.config.wal_dir};
+        force_trace_note(&highest, salvage_glance(&own, arena).revision, own.data_dir);
+        force_trace_folders(&highest, own.data_dir, arena);
+    }
+    return printf("%" PRId64 "\n", highest.revision) < 0 ? EXIT_FAILED : EXIT_SOUND;
 }
 
 /* For the packages' scripts. The line is empty if the value is not set or not known. */
@@ -148,7 +188,7 @@ static int show(const char *what, const struct host_options *how, struct arena *
             return refuse(reason);
         value = strcmp(what, "data-dir") == 0 ? member.data_dir : member.wal_dir;
     } else if (strcmp(what, "program") != 0) {
-        return refuse("--show takes program, data-dir or wal-dir");
+        return refuse("--show takes program, data-dir, wal-dir, revision or recovery");
     }
     return puts(value) < 0 || fflush(stdout) != 0 ? EXIT_FAILED : EXIT_SOUND;
 }
@@ -195,5 +235,9 @@ int doctor_command_main(int argc, char **argv)
                                      .unit_path = options.unit[0] ? options.unit : NULL,
                                      .replaces = options.replaces[0] ? options.replaces : NULL,
                                      .user = options.user[0] ? options.user : NULL};
+    if (strcmp(options.show, "recovery") == 0)
+        return show_recovery(&how, options.seen, &arena);
+    if (strcmp(options.show, "revision") == 0)
+        return show_revision(&how, &arena);
     return options.show[0] ? show(options.show, &how, &arena) : examine(&how, &options);
 }

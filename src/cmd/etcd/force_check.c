@@ -3,10 +3,9 @@
 #include "datadir/force_jump.h"
 #include "datadir/force_learner.h"
 #include "datadir/forced_out.h"
-#include "datadir/log_replay.h"
+#include "datadir/logged_members.h"
 #include "datadir/newest.h"
 #include "io/read_only.h"
-#include "raft/confchange.h"
 #include "state/member_urls.h"
 
 #include <inttypes.h>
@@ -49,33 +48,6 @@ static err observe(struct force_check *self, const char **ret_reason)
         }
         close_files(self);
     }
-}
-
-/* The log says who votes. The store and the log's entries have the names and URLs. */
-static err read_members(struct force_check *self)
-{
-    struct boot *boot = &self->boot;
-    const struct wal_snapshot *record = &boot->log_recovery.snapshot;
-    struct raft_conf_state conf;
-    struct raft_id_set all;
-    struct membership *logged;
-    TRY(log_replay_conf(boot->log, record->index, record->conf_state, &conf));
-    if (!raft_conf_members(&conf, &all))
-        return ERR_CORRUPT;
-    TRY(log_replay_members(boot->log, &logged));
-    const struct membership *stored = boot->store.state ? state_members(boot->store.state) : logged;
-    self->members = membership_new();
-    for (uint32_t i = 0; i < all.count; i++) {
-        const struct member *known =
-            membership_find(stored, all.ids[i]) ?: membership_find(logged, all.ids[i]);
-        struct member member = known ? *known : (struct member){.id = all.ids[i], .name = ""};
-        member.learner = !raft_id_set_has(&conf.voters, member.id);
-        struct membership *before = self->members;
-        self->members = membership_with_member(before, &member);
-        membership_free(before);
-    }
-    membership_free(logged);
-    return OK;
 }
 
 /* ── The voters that the operator has named ─────────────────────────────────────────────────── */
@@ -239,7 +211,7 @@ err force_check_run(struct force_check *self, struct host *host, struct strings 
                                             .is_preview = true};
     TRY(observe(self, ret_reason));
     TRY(forced_out_check(&self->fs, self->boot.member_dir, &host->arena, ret_reason));
-    err e = read_members(self);
+    err e = logged_members_read(&self->boot, &self->members);
     self->revision = self->boot.store.state ? mvcc_store_revision(self->boot.store.mvcc) : 0;
     boot_close_store(&self->boot, &self->startup.boot); /* the start loads it again */
     if (e.code)

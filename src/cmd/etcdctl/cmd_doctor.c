@@ -6,6 +6,7 @@
  * Status has the short deadline of a dial, so that a dead endpoint costs little. */
 #include "client/follow.h"
 #include "etcdctl/cluster.h"
+#include "etcdctl/recover.h"
 
 #include "base/check.h"
 #include "base/duration.h"
@@ -278,23 +279,37 @@ static int report(struct doctor *self)
     return findings_have_failure(&findings) ? CTL_ERROR : CTL_OK;
 }
 
+static int examine(struct doctor *self)
+{
+    struct ctl *ctl = self->ctl;
+    const struct strings given = ctl->options.endpoints;
+    self->own = CHART_NEW(&ctl->arena, Chart, chart);
+    self->own->kind = DOCTORPB__KIND__CLIENT;
+    self->own->name = chart_text(&ctl->arena, "etcdctl");
+    self->own->is_examined = true;
+    CHECK(charts_add(&self->charts, self->own));
+    for (unsigned i = 0; i < given.count; i++)
+        add_link(self, given.items[i])->is_given = true;
+    int code = ask(self, 0);
+    const Doctorpb__Chart *list = charts_authority(&self->charts);
+    if (list)
+        follow_list(self, list);
+    return code || self->own->n_links == given.count ? code : ask(self, given.count);
+}
+
+int doctor_examine(struct ctl *ctl, struct charts *ret_charts)
+{
+    struct doctor self = {.ctl = ctl};
+    int code = examine(&self);
+    *ret_charts = self.charts;
+    return code;
+}
+
 int command_run_doctor(struct ctl *ctl, const void *options, struct strings args)
 {
-    struct doctor self = {.ctl = ctl, .own = CHART_NEW(&ctl->arena, Chart, chart)};
-    const struct strings given = ctl->options.endpoints;
+    struct doctor self = {.ctl = ctl};
     if (ctl->format != FORMAT_SIMPLE && ctl->format != FORMAT_JSON)
         return ctl_format_unsupported(ctl);
-    self.own->kind = DOCTORPB__KIND__CLIENT;
-    self.own->name = chart_text(&ctl->arena, "etcdctl");
-    self.own->is_examined = true;
-    CHECK(charts_add(&self.charts, self.own));
-    for (unsigned i = 0; i < given.count; i++)
-        add_link(&self, given.items[i])->is_given = true;
-    int code = ask(&self, 0);
-    const Doctorpb__Chart *list = charts_authority(&self.charts);
-    if (list)
-        follow_list(&self, list);
-    if (!code && self.own->n_links > given.count)
-        code = ask(&self, given.count);
+    int code = examine(&self);
     return code ? code : report(&self);
 }

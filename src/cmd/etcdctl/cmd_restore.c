@@ -46,6 +46,16 @@ const struct flag restore_flags[] = {
               "replace a stopped member, and keep its data in " SET_ASIDE_FOLDER " for an undo"),
     BOOL_FLAG(O, disable_auth, "disable-auth",
               "go on if the snapshot has authentication off, and the replaced data has it on"),
+    BOOL_FLAG(O, only_checks, "check",
+              "only say whether it would restore; the member may still run"),
+    {0},
+};
+const struct flag set_aside_flags[] = {
+    STRING_FLAG(O, data_dir, "data-dir", "", "the member's data directory"),
+    STRING_FLAG(O, wal_dir, "wal-dir", "",
+                "directory of the write-ahead log, if outside the data directory"),
+    STRING_FLAG(O, settings, "config", "",
+                "file of ETCD_ variables; empty means the settings of etcd.service"),
     {0},
 };
 #undef O
@@ -436,6 +446,7 @@ static int resolve(struct ctl *ctl, const struct restore_command_options *option
     restore->skip_hash_check = options->skip_hash_check;
     restore->sets_aside = options->set_aside;
     restore->may_disable_auth = options->disable_auth;
+    restore->only_checks = options->only_checks;
     if (!restore->name[0])
         restore->name = "default";
     if (!restore->advertise_peer_urls[0])
@@ -475,6 +486,11 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
         print_passing_command(options, restore, &ctl->arena);
     if (code)
         return code;
+    if (restore.only_checks) {
+        (void)printf("%s can be restored from %s.\n", text_shell_word(restore.name, &ctl->arena),
+                     restore.snapshot);
+        return CTL_OK;
+    }
     (void)printf("Restored %s from %s into %s\n", text_shell_word(restore.name, &ctl->arena),
                  restore.snapshot, restore.data_dir);
     (void)fflush(stdout);
@@ -493,5 +509,25 @@ int command_run_restore(struct ctl *ctl, const void *opaque, struct strings args
             "given out twice. Follow the advice of a host with intact data, or restore all hosts "
             "again with a new token and a larger --bump-revision.\n",
             stderr);
+    return CTL_OK;
+}
+
+int command_run_set_aside(struct ctl *ctl, const void *opaque, struct strings args)
+{
+    const struct restore_command_options *options = opaque;
+    struct restore_options dirs = {.data_dir = "", .wal_dir = "", .for_service = true};
+    struct service_member service;
+    const char *unused, *folder, *reason;
+    int code = read_service(options->settings, &ctl->arena, &service, &unused);
+    if (code == CTL_OK)
+        code = resolve_dirs(options, &service, &ctl->arena, &dirs);
+    if (code)
+        return code;
+    if (restore_set_aside(&dirs, &ctl->arena, &folder, &reason).code)
+        return ctl_fail(CTL_ERROR, "%s", reason);
+    if (folder)
+        (void)printf("The member's data is now in %s.\n", folder);
+    else
+        (void)printf("%s holds no member.\n", dirs.data_dir);
     return CTL_OK;
 }

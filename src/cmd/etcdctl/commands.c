@@ -8,6 +8,7 @@
 #include "etcdctl/kv.h"
 #include "etcdctl/lease.h"
 #include "etcdctl/load.h"
+#include "etcdctl/recover.h"
 #include "etcdctl/restore.h"
 #include "etcdctl/revert.h"
 #include "etcdctl/undelete.h"
@@ -535,15 +536,38 @@ static const struct command commands[] = {
      .group = GROUP_CLUSTER,
      .children = snapshot_commands,
      .child_count = COUNT(snapshot_commands)},
+    {.name = "recover",
+     .use = "recover [flags]",
+     .brief = "Says what has happened to the cluster, and prints the next step of its recovery",
+     .more =
+         "It changes nothing. It asks the members, and reads the backups that backup.conf names.\n"
+         "As root on a member's host it also reads the stopped data, and needs no login.\n"
+         "Exits with 0 only if the cluster is healthy.",
+     .group = GROUP_CLUSTER,
+     .flags = recover_flags,
+     .options_bytes = sizeof(struct recover_options),
+     .hashes = true,
+     .run = command_run_recover,
+     .yields = true},
+    {.name = "set-aside",
+     .use = "set-aside [flags]",
+     .brief = "Moves the data of this host's stopped member into member.replaced",
+     .more = "The host can then join as a new member. It finds the directories as restore does.",
+     .group = GROUP_CLUSTER,
+     .flags = set_aside_flags,
+     .options_bytes = sizeof(struct restore_command_options),
+     .run = command_run_set_aside,
+     .yields = true,
+     .offline = true},
     {.name = "restore",
      .use = "restore --backup-dir PATH [options] [flags]",
      .brief = "Restores this host's member from a backup",
-     .more = "Stop the service and empty the data directory. Then run this on each host with the "
-             "same snapshot.\n"
-             "If PATH is a folder, the command takes the snapshot with the newest data, and fails "
-             "if the choice\n"
-             "is not clear. Settings come from the flags, then the ETCD_ variables, then the "
-             "service's settings.",
+     .more =
+         "Stop the service, and run this with --set-aside on each host with the same snapshot.\n"
+         "If PATH is a folder, the command takes the snapshot with the newest data, and fails "
+         "if the choice\n"
+         "is not clear. Settings come from the flags, then the ETCD_ variables, then the "
+         "service's settings.",
      .group = GROUP_CLUSTER,
      .flags = restore_flags,
      .options_bytes = sizeof(struct restore_command_options),

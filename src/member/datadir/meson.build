@@ -20,6 +20,7 @@ datadir_src = files(
   'lineage.c',
   'log_metadata.c',
   'log_replay.c',
+  'logged_members.c',
   'lone_store.c',
   'namesake.c',
   'newest.c',

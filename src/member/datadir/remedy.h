@@ -14,20 +14,17 @@
 #define REMEDY_TOO_NEW                                              \
     "the data is of a newer version of etcd than " ETCD_API_VERSION \
     "; downgrade the cluster with that etcd first"
-#define REMEDY_FIND_NEWEST "`etcd doctor` on the hosts finds it"
+/* It alone advises on recoveries (recover/plan.h). */
+#define REMEDY_RECOVER "`etcdctl recover` names the next step"
 /* For a member that runs, and whose data differ from the majority's. */
 #define REMEDY_DIFFERS                                                                          \
     "Save a snapshot of the member that differs before you replace it: it may have the newest " \
     "data. `etcdctl endpoint status --cluster` shows how far each has come."
-/* For a member whose own files cannot be used any more. The command prints the next steps. */
-#define REMEDY_REPLACE                                                         \
-    "replace this member (etcdctl member replace NAME; without a quorum, see " \
-    "docs/operating/disaster-recovery.md)"
+/* For a member whose own files cannot be used any more. */
+#define REMEDY_REPLACE \
+    "replace this member (etcdctl member replace NAME; `etcdctl recover` prints all steps)"
 /* For a member that was rolled back, and cannot catch up. */
-#define REMEDY_ROLLED_BACK                                                                        \
-    "Start all other members. If those that were not rolled back are too few for a quorum, stop " \
-    "all, and start the one with the newest data once with "                                      \
-    "--force-new-cluster: " REMEDY_FIND_NEWEST "."
+#define REMEDY_ROLLED_BACK "Start all other members. If that does not help, " REMEDY_RECOVER "."
 
 #define REMEDY_UNLISTED                                                                         \
     "the cluster does not list this member, or somebody else has changed it; it stays out. To " \
@@ -37,6 +34,7 @@
 /* For a call on a member's files that has failed so. Never NULL. */
 const char *remedy_of(err e);
 #define REMEDY_FENCED                                                                              \
-    "Replace this member with `etcdctl member replace`. If the members that contact it belong to " \
+    "Replace this member: " REMEDY_RECOVER                                                         \
+    ". If the members that contact it belong to "                                                  \
     "its clone, start this member once with `etcd --force-new-cluster` instead: it keeps all its " \
     "data."

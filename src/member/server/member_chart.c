@@ -1,5 +1,6 @@
 #include "server/member_chart.h"
 
+#include "api/inspect.h"
 #include "api/maintenance.h"
 #include "base/check.h"
 #include "base/crc.h"
@@ -261,6 +262,10 @@ void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *vie
     self->has_data = true;
     self->has_users = view->auth.enabled;
     self->is_leaderless = view->leader_id == 0;
+    self->is_read_replica = replica_view_is_read_replica(view);
+    self->revision = view->mvcc->revision;
+    self->compact_revision = view->mvcc->compact_revision;
+    self->shared_revision = inspect_shared_revision(view->mvcc->revision);
     self->condition = chart_text(arena, troubles_condition(view->troubles));
     self->used_bytes = view->size_in_use_bytes;
     self->live_bytes = view->space.live_key_bytes + view->space.live_other_bytes;

@@ -33,9 +33,11 @@ static const struct row {
     {"other-cluster", CRITICAL, "other-cluster",
      "If a recovery has replaced that cluster, disable its members and keep their data: clients "
      "may still write there. Otherwise run `etcd doctor` on the caller's host."},
-    {"no-leader", CRITICAL, "no-leader", "A majority of the voters must run and reach each other.",
+    {"no-leader", CRITICAL, "no-leader",
+     "A majority of the voters must run and reach each other. " REMEDY_RECOVER ".",
      TROUBLE_NO_LEADER},
-    {"unreachable", WARNING, "", "Start the member. If it runs, ask `etcdctl doctor`.",
+    {"unreachable", WARNING, "",
+     "Start the member. If it runs, ask `etcdctl doctor`. If it cannot start, " REMEDY_RECOVER ".",
      TROUBLE_UNREACHABLE, TROUBLE_SILENT},
     {"disk-full", CRITICAL, "health", "Free some disk space or inodes." ASK_FIRST,
      TROUBLE_DISK_FULL},

@@ -14,6 +14,12 @@ void inspect_note_jump(int64_t from, int64_t to)
     jump_to = to;
 }
 
+/* Below the jump's end, that start was interrupted, and given up. */
+int64_t inspect_shared_revision(int64_t revision)
+{
+    return revision >= jump_to ? jump_from : 0;
+}
+
 static void inspect_history(struct request *request, const ProtobufCMessage *message)
 {
     const struct replica_view *view = front_view(request->front);
@@ -24,10 +30,8 @@ static void inspect_history(struct request *request, const ProtobufCMessage *mes
     response.id = view->history_id;
     response.hides_v2_keys = request->access.caller.is_fenced;
     response.has_v2_store = v2_tree_has_nodes(view->mvcc);
-    if (view->mvcc->revision >= jump_to) { /* or else that start was interrupted, and given up */
-        response.shared_revision = jump_from;
-        response.resumed_revision = jump_to;
-    }
+    response.shared_revision = inspect_shared_revision(view->mvcc->revision);
+    response.resumed_revision = response.shared_revision ? jump_to : 0;
     request_answer_message(request, &response.base);
 }
 

@@ -14,6 +14,7 @@
 #include "state/op_metrics.h"
 #include "state/request.h"
 #include "state/txn.h"
+#include "wire/encode.h"
 #include "wire/numbers.h"
 
 #include <stdlib.h>
@@ -318,11 +319,40 @@ static void compact_done(struct request *request, const struct replica_reply *re
         kv_answer_header(request, reply->result.revision);
 }
 
+/* The compacted revision itself can be read, so it must not be one that a forced start has skipped.
+ * Such a compaction goes to the gap's last revision, and drops the same history. Returns true if it
+ * has to ask again after a fetch. */
+static bool propose_compaction(struct request *request)
+{
+    Etcdserverpb__CompactionRequest *compaction = request->data;
+    const struct mvcc_view *view = front_view(request->front)->mvcc;
+    struct revlog_slice slice;
+    unsigned budget = 1;
+    int64_t gap_end = 0;
+    front_slice_begin(request, &slice, &budget);
+    /* Damage is no reason to keep history. */
+    if (err_ok(
+            revlog_slice_end(&slice, mvcc_view_find_gap(view, compaction->revision, &gap_end))) &&
+        slice.miss)
+        return true;
+    if (gap_end) {
+        compaction->revision = gap_end - 1;
+        request->raw = wire_encode_arena(&compaction->base, &request->arena);
+        request->canonical = true;
+    }
+    propose_request(request, ENTRY_FIELD_COMPACTION, compact_done);
+    return false;
+}
+
 static void kv_compact(struct request *request, const ProtobufCMessage *message)
 {
-    const Etcdserverpb__CompactionRequest *compaction = (const void *)message;
+    Etcdserverpb__CompactionRequest *compaction =
+        ARENA_NEW(&request->arena, Etcdserverpb__CompactionRequest);
+    *compaction = *(const Etcdserverpb__CompactionRequest *)(const void *)message;
+    request->data = compaction;
     request->until_swept = compaction->physical;
-    propose_request(request, ENTRY_FIELD_COMPACTION, compact_done);
+    if (propose_compaction(request))
+        front_add_job(request, propose_compaction);
 }
 
 static void *page_counts_open(struct front *front)

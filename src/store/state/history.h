@@ -104,8 +104,6 @@ err history_parse(struct bytes text, struct history *ret_history);
 const char *history_describe(const struct history *self, char text[HISTORY_TEXT_BYTES]);
 
 /* For people whose members hold different histories. */
-#define HISTORY_REMEDY                                                                            \
-    "Do not wipe any member yet: the majority may be the side that has lost data. `etcd doctor` " \
-    "shows how far each side has come. Save a snapshot of each side, and compare them. Then "     \
-    "replace the members of the side that you give up; if they are the majority, stop them and "  \
-    "start a member of the other side with --force-new-cluster."
+#define HISTORY_REMEDY                                                                       \
+    "Do not wipe any member yet: the majority may be the side that has lost data. `etcdctl " \
+    "recover` shows what each side holds, and prints the commands that keep one."

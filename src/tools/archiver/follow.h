@@ -95,6 +95,7 @@ struct follow {
     atomic_bool wants_pruning;    /* the keeper asks the pruner */
     atomic_bool has_spent_claims; /* for the pruner to delete */
     atomic_bool wants_check;      /* the driller asks the keeper */
+    _Atomic uint32_t voters;      /* the watcher's last link_voters */
     _Atomic uint64_t drill_epoch; /* the keeper's; 0 while its check fails, as a drill then would */
     atomic_bool has_taken_base;   /* in this process, and a check has followed */
     atomic_bool lacks_v2;         /* as the watcher's link says; a base does not help */

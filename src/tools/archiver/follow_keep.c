@@ -41,9 +41,11 @@ struct keeper {
     enum archive_verdict verdict;
     struct retry check, base;
     bool is_run_based; /* a base of this run was found or taken */
-    /* By these monotonic times, a period has passed for each extra base. Changes of users or keys
-     * have an allowance of their own, so that they never delay a repair. */
-    uint64_t users_paid_ms, repairs_paid_ms;
+    /* By these monotonic times, a period has passed for each extra base. Changes of users or keys,
+     * and those of voters, have allowances of their own, so that they never delay a repair. */
+    uint64_t users_paid_ms, voters_paid_ms, repairs_paid_ms;
+    uint32_t voters; /* that the base with the following ID has; 0: not known */
+    uint64_t voters_base_id;
     uint64_t rival_base_id; /* the last one that a note has answered */
     struct archive_fork fork;
     struct sighting seen_revision;
@@ -258,13 +260,27 @@ static bool has_new_key(const struct keeper *self)
     return self->keys.writing && self->keys.writing != self->based_key;
 }
 
+/* A restore takes the members from the base. Another archiver's is taken to have the present ones.
+ */
+static bool has_old_voters(struct keeper *self)
+{
+    const uint32_t voters = atomic_load(&self->follow->voters);
+    if (!self->voters || self->voters_base_id != self->health.base.id) {
+        self->voters = voters;
+        self->voters_base_id = self->health.base.id;
+    }
+    return voters && voters != self->voters;
+}
+
 /* The allowance that the next base draws on; NULL if that base is no extra one. */
 static uint64_t *allowance_of(struct keeper *self)
 {
     if (!self->is_run_based)
         return NULL;
     if (self->verdict == ARCHIVE_HEALTHY)
-        return has_new_key(self) ? &self->users_paid_ms : NULL;
+        return has_new_key(self)      ? &self->users_paid_ms
+               : has_old_voters(self) ? &self->voters_paid_ms
+                                      : NULL;
     return self->verdict == ARCHIVE_OLD_USERS ? &self->users_paid_ms : &self->repairs_paid_ms;
 }
 
@@ -316,6 +332,7 @@ static void take_base(struct keeper *self)
                               .meanwhile = check_if_due,
                               .ctx = self};
     bool is_extra = has_allowance(paid_ms);
+    const uint32_t voters = atomic_load(&self->follow->voters);
     if (is_extra && self->verdict != ARCHIVE_FALLING_TIMES)
         job.replaced = self->health.base;
     err e = follow_base_take(&job);
@@ -325,6 +342,8 @@ static void take_base(struct keeper *self)
             *paid_ms = (*paid_ms > now_ms ? *paid_ms : now_ms) + EXTRA_BASE_PERIOD_MS;
         self->is_run_based = true;
         check(self);
+        self->voters = voters;
+        self->voters_base_id = self->health.base.id;
         atomic_store(&self->follow->has_taken_base, true);
         atomic_store(&self->follow->has_spent_claims, true);
     }

@@ -2,6 +2,7 @@
 
 #include "archive/object.h"
 #include "base/clock.h"
+#include "base/crc.h"
 #include "client/metrics_page.h"
 #include "coraclepb.pb-c.h"
 #include "etcdserverpb.pb-c.h"
@@ -181,6 +182,23 @@ err link_auth(struct link *self, uint64_t *ret_auth)
     const Etcdserverpb__AuthStatusResponse *status = (const void *)result.response;
     *ret_auth = status ? archive_auth_of(status->authrevision, status->enabled) : 0;
     return OK;
+}
+
+uint32_t link_voters(struct link *self)
+{
+    Etcdserverpb__MemberListRequest request = ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, ARENA_BLOCK_BYTES);
+    const Etcdserverpb__MemberListResponse *list =
+        (const void *)call(self, &client_cluster_member_list, &request.base, &arena).response;
+    uint32_t sum = 0;
+    for (size_t i = 0; list && i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        const uint32_t id = crc32c(0, bytes_of(&member->id, sizeof(member->id)));
+        for (size_t at = 0; !member->islearner && at < member->n_peerurls; at++)
+            sum += crc32c(id, bytes_str(member->peerurls[at]));
+    }
+    return sum;
 }
 
 bool link_is_coracle(struct link *self)

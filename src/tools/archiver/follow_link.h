@@ -50,6 +50,8 @@ err link_open(struct link *self, const struct ctl_options *options, struct link_
 void link_done(struct link *self);
 
 err link_probe(struct link *self, struct link_probe *ret_probe);
+/* A checksum of the voters' IDs and peer URLs; 0 if the member does not answer. */
+uint32_t link_voters(struct link *self);
 /* As archive_position.auth. etcd 3.4 does not tell it. */
 err link_auth(struct link *self, uint64_t *ret_auth);
 /* False also if the member does not answer. */

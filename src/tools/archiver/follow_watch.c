@@ -370,7 +370,10 @@ static err watch_loop(struct watch *self)
             /* A restore must know whether users had changed before these revisions. */
             bool has_sealed = self->mark->position.revision != asked_revision;
             asked_revision = self->mark->position.revision;
-            TRY(tick(self, ticks++ % TICKS_PER_AUTH == 0 || has_sealed));
+            bool asks_all = ticks++ % TICKS_PER_AUTH == 0;
+            TRY(tick(self, asks_all || has_sealed));
+            if (asks_all && !self->has_ended)
+                atomic_store(&follow->voters, link_voters(&self->link));
         } else {
             io_loop_run_once(
                 self->link.ctl.loop,

@@ -17,6 +17,7 @@ void adapter_read_status(Doctorpb__Chart *chart, const Etcdserverpb__StatusRespo
 {
     const char *own = arena_printf(arena, "memberID:%" PRIu64 " ", chart->member_id);
     chart->is_leaderless = status->leader == 0;
+    chart->revision = status->header ? status->header->revision : 0;
     chart->n_alarms = 0;
     for (size_t i = 0; i < status->n_errors && i < MEMBERS_MAX; i++) {
         bool is_corrupt = strstr(status->errors[i], "CORRUPT") != NULL;

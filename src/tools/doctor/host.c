@@ -7,9 +7,12 @@
 #include "config/service_checks.h"
 #include "config/service_settings.h"
 #include "datadir/discover.h"
+#include "datadir/kept_folders.h"
 #include "doctor/backups.h"
 #include "doctor/host_disk.h"
 #include "io/lookup.h"
+#include "io/path.h"
+#include "offline/files.h"
 #include "server/life_settings.h"
 #include "server/member_chart.h"
 #include "tls/files.h"
@@ -22,11 +25,14 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 #include <sys/timex.h>
 #include <unistd.h>
 
 #define BACKUP_SETTINGS "/etc/etcd/backup.conf"
 #define BACKUP_SECRETS  "/etc/etcd/backup.secrets"
+#define KEPT_DEPTH      8
 
 #define TEXT(self, ...) arena_printf(&(self)->arena, __VA_ARGS__)
 
@@ -138,6 +144,10 @@ static err take_settings(struct host *self, struct host_options *options, const 
     if (e.code)
         return err_is(e, ERR_NOT_FOUND) && !choice.settings && !choice.unit ? OK : ERR_USAGE;
     self->facts.source = service->source;
+    self->has_settings = true;
+    self->settings_file = service->source[0] == '/' || !service->unit
+                              ? io_path_absolute(service->source, &self->arena)
+                              : NULL;
     options->environment = service->variables.items;
     if (options->argc == 0) {
         options->argc = (int)service->flags.count;
@@ -178,8 +188,8 @@ static err enter(struct host *self, struct host_options *options, const char **r
         return ERR_USAGE;
     }
     self->old_program = options->replaces ? TEXT(self, "%s", program) : NULL;
-    if (options->settings_path || options->unit_path ||
-        (options->argc == 0 && !sets_something(options->environment)))
+    self->has_settings = options->argc || sets_something(options->environment);
+    if (options->settings_path || options->unit_path || !self->has_settings)
         TRY(take_settings(self, options, ret_reason));
     if (options->user)
         TRY(become(self, options->user, ret_reason));
@@ -374,6 +384,23 @@ void host_check_root_password(struct host *self)
         host_refuse(self, reason);
     else
         host_say(self, FINDING_FAIL, "guard", reason, NULL);
+}
+
+/* Moving a folder changes its status time, and nothing writes to it afterwards. */
+void host_find_kept(struct host *self)
+{
+    const char *data_dir = io_path_absolute(self->config.data_dir, &self->arena);
+    const struct kept_folders found = kept_folders_find(data_dir, &self->arena);
+    struct host_folder *kept = ARENA_ARRAY(&self->arena, struct host_folder, found.count);
+    self->facts.kept = kept;
+    self->facts.kept_count = 0;
+    for (size_t i = 0; i < found.count; i++) {
+        struct stat info;
+        if (stat(found.paths[i], &info) == 0)
+            kept[self->facts.kept_count++] = (struct host_folder){
+                found.paths[i], offline_tree_bytes(found.paths[i], KEPT_DEPTH, &self->arena),
+                MAX(time(NULL) - info.st_ctime, 0)};
+    }
 }
 
 void host_try_disk(struct host *self)

@@ -29,6 +29,8 @@ struct host {
     const char *old_program;         /* NULL: not known */
     bool takes_over;                 /* the data is etcd's */
     bool is_auth_off;                /* etcd's data shows that */
+    const char *settings_file;       /* of ETCD_ variables; NULL: none */
+    bool has_settings;               /* in a service, a file, flags or variables */
     bool has_config;                 /* the settings could be read */
     bool may_dial;                   /* and TLS could be set up */
     struct auth_settings auth;
@@ -51,6 +53,8 @@ void host_say(struct host *self, enum finding_level level, const char *rule, con
 void host_refuse(struct host *self, const char *reason);
 /* Whether the start would stop at ETCD_ROOT_PASSWORD. Call it after the rehearsal of the start. */
 void host_check_root_password(struct host *self);
+/* Measures the folders that recoveries have set aside. */
+void host_find_kept(struct host *self);
 /* Times the disk; only where no member runs. */
 void host_try_disk(struct host *self);
 /* The chart of the member that would run here, without links and disks. Needs has_config. */

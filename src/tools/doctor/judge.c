@@ -1,6 +1,9 @@
 #include "doctor/judge_internal.h"
 
+#include "base/size.h"
 #include "doctor/adapter.h"
+
+#include <inttypes.h>
 
 static const struct {
     const char *name;
@@ -8,6 +11,28 @@ static const struct {
 } subjects[] = {{"settings", judge_settings},   {"ports", judge_ports},
                 {"agreement", judge_agreement}, {"clocks", judge_clocks},
                 {"disk", judge_disk},           {"upkeep", judge_upkeep}};
+
+const char *doctor_age_text(int64_t age_s, struct arena *arena)
+{
+    static const struct {
+        const char *name;
+        int64_t seconds;
+    } units[] = {{"day", 86400}, {"hour", 3600}, {"minute", 60}, {"second", 1}};
+    size_t at = 0;
+    while (units[at].seconds > 1 && age_s < 2 * units[at].seconds)
+        at++;
+    const int64_t count = age_s > 0 ? age_s / units[at].seconds : 0;
+    return arena_printf(arena, "%" PRId64 " %s%s ago", count, units[at].name,
+                        count == 1 ? "" : "s");
+}
+
+const char *host_folder_text(const struct host_folder *self, struct arena *arena)
+{
+    char size[SIZE_TEXT_MAX];
+    size_text(self->bytes, size);
+    return arena_printf(arena, "%s holds %s, set aside %s", self->path, size,
+                        doctor_age_text(self->age_s, arena));
+}
 
 void doctor_judge(const struct charts *charts, const struct host_facts *host, struct findings *out)
 {
@@ -21,6 +46,13 @@ void doctor_judge(const struct charts *charts, const struct host_facts *host, st
         if (out->count == before)
             review_say(&self, sound ? FINDING_OK : FINDING_UNKNOWN, name, name,
                        sound ? sound : "not checked", NULL);
+    }
+    for (size_t i = 0; host && i < host->kept_count; i++) {
+        const struct host_folder *folder = &host->kept[i];
+        const char *values = TEXT(&self, "{\"bytes\":%" PRIu64 ",\"age_seconds\":%" PRId64 "}",
+                                  folder->bytes, folder->age_s);
+        findings_add(out, (struct finding){FINDING_OK, "set-aside", host->name,
+                                           host_folder_text(folder, out->arena), .values = values});
     }
 }
 

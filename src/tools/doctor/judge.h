@@ -18,6 +18,13 @@ struct host_backups {
     int64_t age_s, age_max_s; /* of the newest one */
 };
 
+/* A folder that a recovery has set aside (datadir/kept_folders.h). */
+struct host_folder {
+    const char *path;
+    uint64_t bytes;
+    int64_t age_s;
+};
+
 /* What only `etcd doctor` can know: the facts of its own host that no chart has. A text is NULL if
  * there is nothing to say. */
 struct host_facts {
@@ -40,7 +47,13 @@ struct host_facts {
     bool may_skip_release; /* CORACLE_PREFLIGHT=off */
     enum host_clock clock;
     struct host_backups backups;
+    const struct host_folder *kept;
+    size_t kept_count;
 };
+
+/* "5 minutes ago" */
+const char *doctor_age_text(int64_t age_s, struct arena *arena);
+const char *host_folder_text(const struct host_folder *self, struct arena *arena);
 
 /* Adds findings, subject by subject, and one `ok` for each subject that has none. Charts must have
  * come through charts_add. host is NULL for `etcdctl doctor`. */

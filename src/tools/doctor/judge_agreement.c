@@ -137,7 +137,7 @@ static const char *keep_both_sides(const struct review *self, const Doctorpb__Ch
 {
     return TEXT(self,
                 "The side of %s has a leader, and may have taken writes. Do not wipe any member "
-                "yet: find out which side the clients use, and save a snapshot of each.",
+                "yet: " REMEDY_RECOVER ".",
                 chart->name);
 }
 

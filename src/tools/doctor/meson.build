@@ -1,5 +1,5 @@
 doctor_inc = declare_dependency(compile_args: '-I' + inc_root / 'doctor')
-doctor_deps = [server_dep]
+doctor_deps = [server_dep, offline_dep]
 doctor_src = files(
   'adapter.c',
   'backups.c',

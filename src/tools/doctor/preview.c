@@ -4,6 +4,7 @@
 #include "bolt/reader.h"
 #include "datadir/lone_store.h"
 #include "datadir/observation.h"
+#include "datadir/remedy.h"
 #include "doctor/v2_store.h"
 #include "doctor/v2_users.h"
 #include "io/disk.h"
@@ -61,7 +62,7 @@ static void check_takeover(struct host *host, const struct import *import)
         (bolt_file_open(&file, bytes, &fault).code || bolt_file_check(&file, &fault).code)) {
         host_say(host, FINDING_FAIL, "start",
                  TEXT("would not start: %s is damaged: %s", import->path, fault.what),
-                 "Replace the member: see docs/operating/disaster-recovery.md.");
+                 "Replace the member: " REMEDY_RECOVER ".");
     } else if (err_ok(bolt_file_open(&file, bytes, NULL))) {
         check_others_are_known(host, &file);
         host->is_auth_off = is_auth_off(&file);
@@ -92,7 +93,7 @@ static void report_refusal(struct host *host, const struct observation *seen, co
         host_say(host, FINDING_FAIL, "lost-data",
                  TEXT("%s, and %s is empty", text, host->config.data_dir),
                  "Check --data-dir, and that its disk is mounted. Put its data back, or replace "
-                 "the member: see docs/operating/disaster-recovery.md.");
+                 "the member: " REMEDY_RECOVER ".");
     else if (!seen->survey.newest)
         host_say(host, FINDING_FAIL, "join", TEXT("%s; no running member answers", text),
                  "Start the others. For a first start, set --initial-cluster-state to new.");

@@ -384,16 +384,22 @@ void stand_in_rehearse(struct stand_in *self)
     facts->planned = host_chart(host, &host->arena);
 }
 
-void stand_in_glance(struct stand_in *self, struct charts *ret_charts)
+void stand_in_ask(struct stand_in *self, struct charts *ret_charts)
 {
     struct host *host = self->host;
-    if (!host->may_dial || !host->has_data)
+    if (!host->may_dial)
         return;
     struct survey_result found =
         survey(self, host_chart(host, &host->arena), SURVEY_CHARTS, &host->arena);
     host->facts.planned = found.charts[0];
     for (size_t i = 1; i < found.n_charts; i++)
         (void)charts_add(ret_charts, found.charts[i]);
+}
+
+void stand_in_glance(struct stand_in *self, struct charts *ret_charts)
+{
+    if (self->host->has_data)
+        stand_in_ask(self, ret_charts);
 }
 
 void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(const char *names),

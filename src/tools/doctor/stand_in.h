@@ -20,6 +20,9 @@ void stand_in_free(struct stand_in *self);
 void stand_in_rehearse(struct stand_in *self);
 /* Asks each member once for its chart, and for nothing that takes time. */
 void stand_in_glance(struct stand_in *self, struct charts *ret_charts);
+/* The same for the members in host->expected, also from a host without data. It needs no rehearsal.
+ */
+void stand_in_ask(struct stand_in *self, struct charts *ret_charts);
 /* Collects the charts with links and disks. With wait_ms it goes on for so long at most, and
  * calls `waiting` whenever other members are missing than before. Call it once. */
 void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(const char *names),

@@ -11,6 +11,7 @@
 #include "datadir/restored.h"
 #include "datadir/startup.h"
 #include "io/dir.h"
+#include "io/disk.h"
 #include "io/path.h"
 #include "offline/export.h"
 #include "offline/files.h"
@@ -22,6 +23,7 @@
 #include "state/default_bump.h"
 #include "state/ids.h"
 #include "state/snapshot_load.h"
+#include "storage/disk_need.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -242,6 +244,32 @@ static err check_bump(struct restoring *self, struct restore_replaced replaced)
                                      ", so revisions would be given out twice; nothing was changed",
                                      replaced.revision, saved + DEFAULT_BUMP);
     return ERR_LIMIT;
+}
+
+static err check_replaced(struct restoring *self)
+{
+    if (!self->sets_aside)
+        return OK;
+    const struct restore_replaced replaced = read_replaced(self);
+    TRY(check_auth(self, replaced));
+    return check_bump(self, replaced);
+}
+
+/* The restore itself finds out by trying, because this estimate errs on the high side. */
+static err check_ahead(struct restoring *self)
+{
+    struct io_disk disk;
+    uint64_t needed = storage_disk_need(self->file.bytes, 0, false) + storage_disk_reserve(0);
+    TRY(check_replaced(self));
+    if (self->sets_aside && *self->wal_apart)
+        needed += offline_tree_bytes(self->wal_apart, 1, self->arena);
+    if (io_disk_of_path(self->data, &disk).code || disk.free_bytes >= needed)
+        return OK;
+    *self->ret_reason = arena_printf(self->arena,
+                                     "the restore needs about %" PRIu64
+                                     " MiB of disk space in %s, and %" PRIu64 " MiB are free",
+                                     (needed >> 20) + 1, self->data, disk.free_bytes >> 20);
+    return ERR_DISK_FULL;
 }
 
 /* ── Directories ────────────────────────────────────────────────────────────────────────────── */
@@ -469,11 +497,7 @@ static err make_all(struct restoring *self)
         TRY(copy_member(self, self->options->member));
     else if (!self->file.map)
         TRY(blame_running(self, copy_v2_backup(self)));
-    if (self->sets_aside) {
-        const struct restore_replaced replaced = read_replaced(self);
-        TRY(check_auth(self, replaced));
-        TRY(check_bump(self, replaced));
-    }
+    TRY(check_replaced(self));
     TRY(self->options->for_etcd ? make_snap(self) : make_store(self, self->unfinished, BYTES_NONE));
     snapshot_file_close(&self->file); /* a member's copy lies in the directory that is renamed */
     err e = self->options->placeholder ? placeholder_ensure(offline_fs(), self->unfinished) : OK;
@@ -516,6 +540,12 @@ static void tell_whereabouts(struct restoring *self)
         *self->ret_reason = arena_printf(self->arena, "%s\n%s", *self->ret_reason, where);
 }
 
+static err check_set_aside(struct restoring *self, const char *inside)
+{
+    err e = set_aside_check(&self->aside, inside, self->ret_reason);
+    return err_is(e, ERR_LOCKED) && self->options->only_checks ? OK : e;
+}
+
 static err check_wal_dir(struct restoring *self, const char *inside)
 {
     const char *wal_dir = self->options->wal_dir;
@@ -526,7 +556,7 @@ static err check_wal_dir(struct restoring *self, const char *inside)
         *self->ret_reason = "--wal-dir lies in " SET_ASIDE_FOLDER
                             "; name the directory that the member starts with";
     else if (self->sets_aside)
-        return set_aside_check(&self->aside, inside, self->ret_reason);
+        return check_set_aside(self, inside);
     else
         return *self->wal_apart && !wal_is_left_over(self)
                    ? check_empty(self, wal_dir, "wal-dir", "")
@@ -534,12 +564,12 @@ static err check_wal_dir(struct restoring *self, const char *inside)
     return ERR_USAGE;
 }
 
-static err restore(struct restoring *self)
+/* Returns the log's path within DATA/member; NULL if the log lies apart. */
+static const char *name_dirs(struct restoring *self)
 {
     const struct restore_options *options = self->options;
     self->data = *options->data_dir ? options->data_dir
                                     : arena_printf(self->arena, "%s.etcd", options->name);
-    TRY(check_members(self));
     self->unfinished = arena_printf(self->arena, "%s/member.restoring", self->data);
     const char *inside = *options->wal_dir
                              ? path_within(self, options->wal_dir,
@@ -552,12 +582,22 @@ static err restore(struct restoring *self)
     self->wal_mark = arena_printf(self->arena, "%s/wal-dir", self->unfinished);
     self->log =
         (struct wal_log_config){.fs = offline_fs(), .dir = self->wal, .fatal = offline_disk_failed};
+    return inside;
+}
+
+static err restore(struct restoring *self)
+{
+    const struct restore_options *options = self->options;
+    const char *inside = name_dirs(self);
+    TRY(check_members(self));
     TRY(restored_init(&self->restored, &self->founding, options->bump_revision, seed_new(),
                       self->arena));
     TRY(check_empty(self, self->data, "data-dir", "member.restoring"));
     TRY(check_wal_dir(self, inside));
     if (!options->member && !restore_is_v2_backup(options->snapshot, self->arena))
         TRY(check_snapshot(self));
+    if (options->only_checks)
+        return self->file.map ? check_ahead(self) : OK;
     TRY(set_owner(self));
     LOGI("restoring snapshot", LOG_STR("path", options->snapshot), LOG_STR("data-dir", self->data));
     err e = make_all(self);
@@ -591,7 +631,7 @@ err restore_run(const struct restore_options *options, struct arena *arena, cons
                              .sets_aside = options->sets_aside};
     *ret_reason = NULL;
     err e = restore(&self);
-    if (err_ok(e))
+    if (err_ok(e) && !options->only_checks)
         log_restored(&self);
     if (err_ok(e) && options->ret_origin)
         *options->ret_origin = self.restored.metadata.origin;
@@ -602,5 +642,29 @@ err restore_run(const struct restore_options *options, struct arena *arena, cons
     set_aside_done(&self.aside);
     snapshot_file_close(&self.file);
     membership_free(self.founding.members);
+    return e;
+}
+
+static err set_aside_alone(struct restoring *self)
+{
+    TRY(check_wal_dir(self, name_dirs(self)));
+    TRY(set_owner(self));
+    TRY(set_aside_run(&self->aside, self->ret_reason));
+    err e = offline_remove_tree(IO_CWD, self->unfinished, MEMBER_DEPTH + 1);
+    return e.code ? refuse(self, e, arena_printf(self->arena, "cannot remove %s", self->unfinished))
+                  : OK;
+}
+
+err restore_set_aside(const struct restore_options *options, struct arena *arena,
+                      const char **ret_folder, const char **ret_reason)
+{
+    struct restoring self = {
+        .options = options, .arena = arena, .ret_reason = ret_reason, .sets_aside = true};
+    err e = set_aside_alone(&self);
+    if (e.code)
+        (void)set_aside_revert(&self.aside);
+    else
+        *ret_folder = self.aside.folder;
+    set_aside_done(&self.aside);
     return e;
 }

@@ -41,6 +41,7 @@ struct restore_options {
     bool
         sets_aside; /* a stopped member in the directories is kept (set_aside.h), and no obstacle */
     bool skip_hash_check;
+    bool only_checks;                      /* also the disk space; a member may run */
     bool may_disable_auth;                 /* although the replaced data has it on */
     uint64_t bump_revision;                /* the earlier revisions are marked as compacted */
     bool has_default_bump;                 /* nobody has chosen that number; see restore_token */
@@ -62,3 +63,7 @@ bool restore_is_v2_backup(const char *path, struct arena *arena);
 bool restore_finds_member(const char *data_dir, struct arena *arena);
 err restore_run(const struct restore_options *options, struct arena *arena,
                 const char **ret_reason);
+/* Only sets the stopped member aside, and removes what an unfinished restore has left. Of the
+ * options, the directories and the owner count. *ret_folder is NULL if there was no member. */
+err restore_set_aside(const struct restore_options *options, struct arena *arena,
+                      const char **ret_folder, const char **ret_reason);

@@ -140,7 +140,7 @@ static err look_at_log(struct salvage *self)
     struct wal_fault fault;
     struct bytes head;
     err e = wal_log_lock(&config, &self->log, &head);
-    if (err_is(e, ERR_LOCKED)) {
+    if (err_is(e, ERR_LOCKED) && !self->options->may_run) {
         *self->ret_reason = "the member runs; stop it first, or use etcdctl snapshot save";
         return e;
     }
@@ -278,8 +278,13 @@ static struct salvage_glance glance_once(const struct salvage_options *options, 
         (void)TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
     else
         (void)salvage_run(options, arena, result, &unused);
-    const struct salvage_glance found = {result->revision, result->has_auth,
-                                         result->newer_db != NULL};
+    const struct salvage_glance found = {.revision = result->revision,
+                                         .index = result->index,
+                                         .term = result->term,
+                                         .cluster_id = result->cluster_id,
+                                         .history_id = result->history_id,
+                                         .has_auth = result->has_auth,
+                                         .has_newer_db = result->newer_db != NULL};
     (void)munmap(result, sizeof(*result));
     return found;
 }
@@ -290,5 +295,7 @@ struct salvage_glance salvage_glance(const struct salvage_options *options, stru
         &(struct salvage_options){options->data_dir, options->wal_dir, NULL, true}, arena);
     return found.revision
                ? found
-               : glance_once(&(struct salvage_options){options->data_dir, options->wal_dir}, arena);
+               : glance_once(&(struct salvage_options){options->data_dir, options->wal_dir,
+                                                       .may_run = true},
+                             arena);
 }

@@ -16,6 +16,7 @@ struct salvage_options {
     /* Also applies the log's later entries, in memory. As with --force-new-cluster, that includes
      * those not known to be committed, because another member may have acknowledged them. */
     bool replays_log;
+    bool may_run; /* the member; the result may then be old, or missing */
 };
 
 #define SALVAGE_NEWER_DB \
@@ -39,9 +40,11 @@ err salvage_run(const struct salvage_options *options, struct arena *arena,
                 struct salvage_result *ret_result, const char **ret_reason);
 
 struct salvage_glance {
-    int64_t revision; /* 0: the data cannot be read */
+    int64_t revision;                             /* 0: the data cannot be read */
+    uint64_t index, term, cluster_id, history_id; /* as in salvage_result */
     bool has_auth, has_newer_db;
 };
-/* What salvage_run finds with the log, or else without it. It looks in a child process, because the
- * data may be what has crashed its member or exhausted its memory. */
+/* What salvage_run finds with the log, or else without it, also beside a running member. It looks
+ * in a child process, because the data may be what has crashed its member or exhausted its memory.
+ */
 struct salvage_glance salvage_glance(const struct salvage_options *options, struct arena *arena);

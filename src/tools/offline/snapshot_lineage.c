@@ -148,7 +148,7 @@ void snapshot_lineage_note_history(const char *path, uint64_t history_id)
         (void)lsetxattr(path, HISTORY_ATTRIBUTE, text, strlen(text), 0);
 }
 
-static uint64_t noted_history(const char *path)
+uint64_t snapshot_lineage_history(const char *path)
 {
     char text[ID_TEXT_MAX];
     uint64_t id;
@@ -159,7 +159,8 @@ static uint64_t noted_history(const char *path)
 const char *snapshot_lineage_other_history(const char *earlier_path, const char *later_path,
                                            struct arena *arena)
 {
-    uint64_t from = noted_history(earlier_path), to = noted_history(later_path);
+    uint64_t from = snapshot_lineage_history(earlier_path),
+             to = snapshot_lineage_history(later_path);
     if (!from || !to || from == to)
         return NULL;
     return arena_printf(arena, "the history ID has changed from %016" PRIx64 " to %016" PRIx64,

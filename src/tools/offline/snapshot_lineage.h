@@ -29,6 +29,8 @@ const char *snapshot_lineage_break(const struct snapshot_file *earlier,
 /* Records the history ID in the file's extended attribute user.coracle.history, as 16 hex digits,
  * unless the ID is 0 or the file system takes no attributes. */
 void snapshot_lineage_note_history(const char *path, uint64_t history_id);
+/* That record; 0 if there is none. */
+uint64_t snapshot_lineage_history(const char *path);
 /* As snapshot_lineage_break, by those records. Equal IDs prove nothing, because members whose disks
  * were rolled back keep their ID. */
 const char *snapshot_lineage_other_history(const char *earlier_path, const char *later_path,

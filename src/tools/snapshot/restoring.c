@@ -121,6 +121,8 @@ int restoring_run(const struct restore_options *options, bool with_log, struct a
             (void)fputs("With --set-aside, the restore moves them for you.\n", stderr);
         return code;
     }
+    if (options->only_checks)
+        return CTL_OK;
     (void)fprintf(stderr, "%s begins with %s, from %s\n", text_shell_word(options->name, arena),
                   origin_describe(*asking.ret_origin, text),
                   text_shell_word(options->snapshot, arena));

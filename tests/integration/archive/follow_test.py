@@ -20,7 +20,7 @@ from harness import foreign
 from harness.archives import ALL, DAY_NS, Archive, History, check_restore, keys_of, moment_between
 from harness.certificates import make_certificates
 from harness.client import Client, attempt, channel_to, post, rpc
-from harness.cluster import Cluster
+from harness.cluster import Cluster, free_ports
 from harness.faults import WRITE, Orders
 from harness.programs import etcdctl, run
 from harness.snapshots import Restored, Tools
@@ -364,6 +364,23 @@ def a_moment_has_no_deleted_user():
         assert etcdctl(CTL, restored.members[0], "user", "list").stdout == ""
 
 
+def a_moment_has_its_voters():
+    """Otherwise `etcdctl restore` would refuse the hosts' settings, once all members are stopped."""
+    archive = Archive(BACKUP)
+    with Cluster(ETCD) as cluster:
+        member, moved = cluster.members[0], "http://127.0.0.1:%d" % free_ports(1)[0]
+        follower = archive.follow(member.client)
+        follower.wait_for_log("took a base")
+        follower.wait_healthy()
+        etcdctl(CTL, member, "member", "update", member.name, "--peer-urls", moved)
+        follower.wait_for_log("took a base", count=2)
+        follower.stop()
+        archive.snapshot()
+        run(CTL, "restore", "--check", "--config=/dev/null", "--backup-dir", archive.output, "--data-dir", cluster.dir + "/new",
+            environment={"ETCD_NAME": member.name, "ETCD_INITIAL_CLUSTER": "%s=%s" % (member.name, moved),
+                         "ETCD_INITIAL_ADVERTISE_PEER_URLS": moved})
+
+
 def tls_and_users():
     archive, folder = Archive(BACKUP), make_certificates(UTL)
     tls = ["--cacert", folder + "/ca.crt", "--cert", folder + "/root.crt", "--key", folder + "/root.key"]
@@ -421,5 +438,6 @@ def wrong_arguments():
 if __name__ == "__main__":
     run_cases([times_and_gaps, another_history_with_the_same_id, pruning, pruning_after_a_wrong_clock,
                a_slow_watch_is_no_other_history, stop_while_the_target_hangs, target_away, large_revisions,
-               many_deletions, a_base_that_fails, leases, tls_and_users, a_moment_has_no_deleted_user, wrong_arguments], only=CASES)
+               many_deletions, a_base_that_fails, leases, tls_and_users, a_moment_has_no_deleted_user,
+               a_moment_has_its_voters, wrong_arguments], only=CASES)
     leave()

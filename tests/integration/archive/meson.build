@@ -4,7 +4,7 @@ process_tests += [
   ['archive-kept', 'ordinary', [files('kept_test.py'), archive_programs], {'fronts': 0}],
   ['archive-follow', 'ordinary', [files('follow_test.py'), archive_programs, disk_fault, 'times_and_gaps',
     'another_history_with_the_same_id', 'pruning', 'a_base_that_fails', 'tls_and_users',
-    'a_moment_has_no_deleted_user', 'wrong_arguments']],
+    'a_moment_has_no_deleted_user', 'a_moment_has_its_voters', 'wrong_arguments']],
   ['archive-follow-all', 'release', [files('follow_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-follow-etcd', 'release', [files('follow_test.py'), archive_programs, disk_fault, '--etcd', '3.7'],
     {'build': 'plain'}],

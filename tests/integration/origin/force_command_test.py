@@ -175,6 +175,7 @@ def a_second_survivor_passes_the_first():
             if trace == "folder":
                 shutil.copytree(first.dir + "/member", second.dir + "-old-1")
             environment = {name: str(place) for name, place in places.items() if name == trace}
+            assert run(ETCD, "doctor", "--show=revision", *second.args()[1:], environment=environment).stdout == "%d\n" % reached
             assert "revision %d from an earlier" % reached in force(second, [first, third], environment=environment), trace
             assert 200_000_000 < write(second.start(), 1) - reached < 200_000_100
             second.stop()

@@ -62,6 +62,8 @@ def all_data_stays_and_the_revision_jumps():
             assert [(kv.key, kv.lease) for kv in client.get(b"a", end=b"z").kvs] == [(b"key", 0), (b"leased", 7)]
             assert client.get(b"key").kvs[0].mod_revision == revision
             assert "compacted" in str(error_of(client.get, b"key", revision=revision + 5))
+            client.compact(revision + 5)
+            assert "compacted" in str(error_of(client.get, b"key", revision=revision + 5))
             assert client.lease.LeaseTimeToLive(rpc.LeaseTimeToLiveRequest(ID=7), timeout=PATIENCE_S).grantedTTL == 3600
         assert v2.call(survivor.client, "GET", "/old")[2]["node"]["value"] == "v2"
         survivor.kill()

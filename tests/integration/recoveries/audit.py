@@ -72,11 +72,14 @@ class Ledger:
         images = {host: Image(command[2], host.peer_url, list(host.flags)) for host, command in zip(self.site.members, commands)}
         self.replaced.append(Replaced(self.site.acknowledged, shutil.copy(newest, self.site.new_path("undo")), images))
 
+    def now(self):
+        return moment_between(self.site.clock.shift_ns)
+
     def keep_moment(self):
         site = self.site
         site.write()
         site.until(self.archive_is_current)
-        time, images = moment_between(site.clock.shift_ns), {}
+        time, images = self.now(), {}
         site.run("etcd-backup", "nightly", "--config=/dev/null")
         nightly = shutil.copy(max(site.nightly.glob("*.db"), key=os.path.getmtime), site.new_path("nightly"))
         self.check_file(nightly, site.acknowledged, "the nightly snapshot")

@@ -6,6 +6,7 @@ import os
 import re
 import threading
 import time
+from concurrent import futures
 from pathlib import Path
 
 from harness.archives import Archive
@@ -145,6 +146,15 @@ class Deployment(Cluster):
                 if time.monotonic() > end:
                     raise
             time.sleep(POLL_S)
+
+    def meanwhile(self, act):
+        """Returns what the act returns. It runs once, while members that have failed are started again."""
+        def has_ended():
+            assert not futures.wait([running], POLL_S).not_done
+        with futures.ThreadPoolExecutor(1) as pool:
+            running = pool.submit(act)
+            self.until(has_ended, 3 * PATIENCE_S)
+        return running.result()
 
     def restart_archiver(self, programs=None):
         if self.archiver:

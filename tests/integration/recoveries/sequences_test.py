@@ -1,4 +1,4 @@
-"""Plays the manual's recoveries (steps.py) one after another, and checks each against a ledger (audit.py).
+"""Plays the manual's recoveries (steps.py, rescues.py) one after another, and checks each against a ledger (audit.py).
 
     sequences_test.py ETCD DISK_FAULT STEP[:HOST[:OPTION]...]...
     sequences_test.py ETCD DISK_FAULT --pairs K/N      that part of a tour through all ordered pairs of steps
@@ -23,6 +23,8 @@ from harness.verdict import fail, leave
 from audit import AlternationError, Ledger
 from bystander import Bystander
 from deployment import Deployment
+from rescuer import Rescuer
+from rescues import RESCUES
 from steps import REUSE_REVISIONS, STEPS, Scene
 
 CHANCES = {"far": 0.5, "interrupted": 0.3, "day": 0.2, "restarts": 0.15}
@@ -76,12 +78,13 @@ def play_step(site, ledger, word):
     moment = ledger.moments[-3:][0 if "far" in options else -2]
     bystander = Bystander(site)
     site.start_writer()
-    STEPS[name](Scene(site, ledger, rng, host, moment, "far" in options, "interrupted" in options))
+    (STEPS | RESCUES)[name](Scene(site, ledger, rng, host, moment, "far" in options, "interrupted" in options))
     for member in site.members:
         member.wait_ready()
     site.stop_writer()
     if name not in REUSE_REVISIONS:
         bystander.check()
+        Rescuer(site).expect_health()
     ledger.check(went_back=len(ledger.replaced) > replaced)
 
 
@@ -116,7 +119,7 @@ def main():
     if args.pairs:
         plays = plays_of_tour(*map(int, args.pairs.split("/")))
     else:
-        plays = [args.words or cast(rng.choices(list(STEPS), k=STEPS_OF_A_SEED), rng)]
+        plays = [args.words or cast(rng.choices([*STEPS, *RESCUES], k=STEPS_OF_A_SEED), rng)]
     while plays:
         if rest := play(args.etcd, args.disk_fault, plays.pop(0)):
             plays.append(rest)

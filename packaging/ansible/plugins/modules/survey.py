@@ -15,6 +15,7 @@ options:
   firewall: {description: The wanted sources of the ports for clients and monitors., type: dict}
   users: {description: The wanted users., type: dict}
   outsiders: {description: Addresses of former members that may still run., type: list, elements: str, default: []}
+  finds_revision: {description: Also read the stopped data and the folders and backups of this host., type: bool}
   authority: {description: The CA of those members., type: str}
 """
 
@@ -177,6 +178,9 @@ def survey(host: Host) -> Result:
                  is_configured=is_configured,
                  has_programs=bool(programs), own={name: own[name] for name in REPORTED_SETTINGS if name in own},
                  outsiders=network.members_among(host.params["outsiders"], host.params["authority"]))
+    if programs and host.params["finds_revision"]:
+        shown = host.attempt(programs / "etcd", "doctor", "--show", "revision")[1].strip()
+        found["highest_revision"] = int(shown) if shown.isdigit() else 0
     return {"survey": {**found, **(ask_member(host, url) if found["runs"] else {})}}
 
 
@@ -184,4 +188,4 @@ if __name__ == "__main__":
     Host(only_reads=True, data_dir={"type": "path", "required": True}, address={}, endpoint={}, login={"no_log": True},
          settings={"no_log": True}, backup={"no_log": True}, firewall={"type": "dict"}, users={"type": "dict"},
          outsiders={"type": "list", "elements": "str", "default": []}, authority={},
-         deploys={"type": "bool"}).serve(survey)
+         deploys={"type": "bool"}, finds_revision={"type": "bool"}).serve(survey)

@@ -32,7 +32,7 @@ def survey(cluster: Cluster) -> Result:
                          backup=settings.backup_conf(cluster, member), firewall=settings.firewall(member, []))
     if cluster.playbook == "restore":
         arguments.update(outsiders=identity.outsiders(cluster.record, list(cluster.inventory.values())),
-                         authority=files.read(cluster.folder / "clients/ca.crt"))
+                         authority=files.read(cluster.folder / "clients/ca.crt"), finds_revision=True)
     elif "settings" in arguments and cluster.lists_users():
         variables.check_users(cluster)
         arguments["users"] = dict(cluster.options.mapping("users"))

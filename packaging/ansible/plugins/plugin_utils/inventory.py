@@ -67,6 +67,7 @@ class Survey:
     set_aside: Mapping[str, str] = field(default_factory=dict)  # for each old-LABEL, the backup that has replaced it
     has_programs: bool = False  # Coracle's, from a package or the tarball
     outsiders: tuple[str, ...] = ()  # members that the inventory lacks, and that answer this host
+    highest_revision: int = 0  # in its data, its old folders and its backups; only for a restore
     # The host's own settings.
     by_hand: bool = False
     is_configured: bool = False  # its name or URLs are not the package's defaults

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import tempfile
-import time
 from pathlib import Path
 
 from ..module_utils.host import Failure, Result
@@ -65,8 +65,9 @@ def require_target(cluster: Cluster, source: list[str], environment: dict[str, s
             *(f"Timeline {number} ends at {end}." for number, end in ends.items()), *undoing.advice(cluster)]))
 
 
-def read_archive(cluster: Cluster, source: list[str], snapshot: Path) -> tuple[Result, list[str]]:
-    """Returns the status of the new snapshot, and what etcd-backup has said. Its warnings are on stderr."""
+def read_archive(cluster: Cluster, source: list[str], snapshot: Path) -> tuple[Result, list[str], int]:
+    """Returns the status of the new snapshot, what etcd-backup has said, and the bump that passes the archive's other
+    timelines, or 0. Its warnings are on stderr."""
     options = cluster.options
     keys = {"BACKUP_KEY_FILE": str(options.path("backup_key_file"))} if options.get("backup_key_file") else {}
     environment = {} if "BACKUP_KEY_FILE" in os.environ else keys
@@ -76,7 +77,8 @@ def read_archive(cluster: Cluster, source: list[str], snapshot: Path) -> tuple[R
     done = cluster.run("etcd-backup", "snapshot", source[0], snapshot, *flags, environment=environment)
     said = [line for line in (done.stdout + done.stderr).splitlines()
             if "--bump-revision" not in line and str(snapshot) not in line]
-    return status_of(cluster, snapshot), said
+    bump = re.search(r"--bump-revision (\d+)", done.stdout)
+    return status_of(cluster, snapshot), said, int(bump[1]) if bump else 0
 
 
 def left_out(cluster: Cluster) -> set[str]:
@@ -88,9 +90,9 @@ def left_out(cluster: Cluster) -> set[str]:
 
 
 def first_revision(cluster: Cluster, saved: int) -> int:
-    """A revision that no client has seen. If hosts and record are lost, the clock gives one, unless the cluster has
-    averaged 10,000 writes a second. A finer clock would pass the 14 digits with which Lua's clients write numbers."""
-    return max(time.time_ns() // 100_000, max(saved, cluster.record.restored_revision) + REVISION_MARGIN)
+    """A revision that no client has seen, as far as the record, the hosts and the backups show."""
+    shown = [max(member.survey.revision, member.survey.highest_revision) for member in cluster.inventory.values()]
+    return max(saved, cluster.record.restored_revision, *shown) + REVISION_MARGIN
 
 
 def request_of(cluster: Cluster, members: list[Member], status: Result) -> str:
@@ -208,6 +210,7 @@ def prepare(cluster: Cluster) -> Result:
         return {"is_new": False, "label": label, "questions": [],
                 "report": [f"The restore {label} goes on, and keeps all writes since it began. {START_OVER}"]}
     remarks: list[str] = []
+    bump = 0
     if cluster.plan["survivors"] and cluster.only_checks:
         return {"questions": [], "report": ["The survivors are compared only after they have stopped."]}
     if cluster.plan["survivors"]:
@@ -215,11 +218,11 @@ def prepare(cluster: Cluster) -> Result:
         source, status, remarks = [chosen["host"]], status_of(cluster, snapshot), chosen["report"]
     elif not status and cluster.only_checks:
         with tempfile.TemporaryDirectory(dir="/var/tmp") as scratch:
-            status, remarks = read_archive(cluster, source, Path(scratch, FROM_ARCHIVE))
+            status, remarks, bump = read_archive(cluster, source, Path(scratch, FROM_ARCHIVE))
     elif not status:
         snapshot = cluster.folder / FROM_ARCHIVE
-        status, remarks = read_archive(cluster, source, snapshot)
-    label, revision = cluster.plan["label"], first_revision(cluster, status["revision"])
+        status, remarks, bump = read_archive(cluster, source, snapshot)
+    label, revision = cluster.plan["label"], max(first_revision(cluster, status["revision"]), status["revision"] + bump)
     question = (f"This stops {', '.join(cluster.plan['hosts'])}, and replaces all their data with "
                 f"revision {status['revision']} of {' '.join(source)} ({status['totalKey']} keys).")
     if not has_asked:

@@ -9,8 +9,7 @@ const quorumSteps = () => [
   "Start the members that are down. With their data, nothing is lost.",
   ["If they run, this member may be cut off. Open another member’s page, and run ", code("etcd doctor"),
     " on the hosts."],
-  ["Only if a majority is gone for good, run ", code("etcd force"), " on the survivor with the newest data",
-    ", or restore a backup. Read “Recover from quorum loss” in the manual first."],
+  ["If they cannot start, run ", code("etcdctl recover"), " on this member’s host. It names the next step."],
 ];
 
 export const noQuorum = (...sentences) => ({tone: "bad", title: "No quorum", sentences, steps: quorumSteps()});
