@@ -2,71 +2,55 @@
 
     drills_test.py BUILD CLOCK_SHIFT_LIBRARY
 """
-import re
 import shutil
 import sys
 
 from ledger import blocks, check_all_ran
 from reader import PASSWORD, enter, installed
 
+PAGE = "disaster-recovery.md"
 SHIFT = "/usr/lib/clock_shift.so"
 LOSE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /var/lib/etcd/member"
 
 
 def lost_member(reader):
     reader.hosts["etcd3"].sh(LOSE)
-    reader.follow("disaster-recovery.md", "Recover a failed member")
+    reader.recover_as(PAGE, "Recover a failed member")
+    reader.recover_as(PAGE, "Ask for the next step")
 
 
 def lost_majority(reader):
     for host in reader.members[1:]:
         host.sh(LOSE)
+    call = reader.recover_as(PAGE, "Recover from quorum loss", gone=["etcd2", "etcd3"], until="of its former 3 voters")
     reader.follow("production.md", "Configure", hosts=reader.members[1:])
-    reader.follow("disaster-recovery.md", "Recover from quorum loss")
+    reader.recover(*call, spare=reader.members[1:])
     reader.hosts["etcd1"].sh("systemctl restart etcd")  # must not remove the others again
 
 
-def restore(reader, file):
-    """The revision has jumped since each file was saved. So the block refuses, and prints the command to run."""
-    (commands, _), start = blocks("backup.md", "Restore a cluster from a snapshot")
-    for host in reader.members:
-        host.sh("mkdir -p /backups")
-        shutil.copy(file, host.outside("/backups/etcd.db"))
-        said = enter(host, "! { %s } 2>&1" % commands)
-        enter(host, re.search("^  (etcdctl restore .*)", said, re.MULTILINE)[1])
-    reader.run(start)
-
-
 def wrong_backup(reader):
-    """Twice in a row."""
-    for _ in range(2):
-        restore(reader, reader.admin.outside("/root/early.db"))
-        enter(reader.admin, "etcdctl get /app/ --prefix --print-value-only", "blue\n", repeat=True)
-    show, salvage = blocks("disaster-recovery.md", "Restored the wrong backup")
-    folders = [re.search(r"/var/lib/etcd/member.replaced/\S+", said)[0] for said in reader.run(show)]
-    for host, folder in zip(reader.members, folders):
-        enter(host, "OLD=" + folder)
-    named = enter(reader.admin, "etcdutl newest <<END\n%sEND" % "".join(reader.run(salvage))).strip()
-    newest = reader.members.index(reader.hosts[named])
-    restore(reader, reader.members[newest].outside(folders[newest] + "/undo.db"))
+    reader.admin.sh("cp /root/early.db /root/etcd.db")
+    reader.recover_as("backup.md", "Restore a cluster from a snapshot")
+    enter(reader.admin, "etcdctl get /app/ --prefix --print-value-only", "blue\n", repeat=True)
+    reader.recover_as(PAGE, "Restored the wrong backup")
 
 
 def volume_snapshots(reader):
-    take, *go_back = blocks("disaster-recovery.md", "Roll back to a VM or volume snapshot")
+    take, *go_back = blocks(PAGE, "Roll back to a VM or volume snapshot")
     for host in reader.members:
         enter(reader.admin, "ETCDCTL_ENDPOINTS=https://%s:2379 etcdctl put moment %s" % (host.address, host.name), repeat=True)
         reader.run(take, [host])
     enter(reader.admin, "etcdctl put moment later", repeat=True)
-    revert, start = go_back
+    revert, _ = go_back
     reader.run(revert)
-    lines = "".join(reader.run(blocks("disaster-recovery.md", "Find the member with the newest data")[0]))
+    lines = "".join(reader.run(blocks(PAGE, "Find the member with the newest data")[0]))
     enter(reader.admin, "etcdutl newest <<END\n%sEND" % lines, "etcd3\n")
-    reader.run(start)
+    reader.recover_as(PAGE, "Roll back to a VM or volume snapshot", 2)
     enter(reader.admin, "etcdctl get moment --print-value-only", "etcd3\n", repeat=True)
 
 
 def clone(reader):
-    reader.follow("disaster-recovery.md", "Clone a cluster")
+    reader.follow(PAGE, "Clone a cluster")
     enter(reader.admin, "env -i etcdctl --endpoints 127.0.0.1:12379 --user 'root:%s' get moment --print-value-only" % PASSWORD,
           "etcd3\n", repeat=True)
     reader.admin.sh("systemctl stop etcd-clone")
@@ -79,14 +63,14 @@ def full_disk(reader):
             head -c 1000000 /dev/zero | ETCDCTL_ENDPOINTS=https://192.168.0.11:2379 etcdctl put ballast
         done
         curl -s http://192.168.0.13:2381/metrics | grep -x 'coracle_disk_full 1'""", repeat=True)
-    reader.follow("disaster-recovery.md", "Recover from a full disk")
+    reader.follow(PAGE, "Recover from a full disk")
 
 
 def expired_certificate(reader):
     """A member refuses a file that has expired, so these expire 20 seconds after they are made."""
     enter(reader.hosts["admin"], "LD_PRELOAD=%s CLOCK_SHIFT_S=%d etcdutl cert renew pki --days 1" % (SHIFT, 20 - 86400))
     reader.hand_out_certificates()
-    reader.follow("disaster-recovery.md", "Renew expired certificates")
+    reader.follow(PAGE, "Renew expired certificates")
     reader.hand_out_certificates()
     reader.hosts["etcd2"].sh("systemctl restart etcd")  # new connections between members work too
 
@@ -96,10 +80,10 @@ def wrong_clock(reader):
     host, drop_in = reader.hosts["etcd2"], "/etc/systemd/system/etcd.service.d/clock.conf"
     host.write(drop_in, "[Service]\nEnvironment=LD_PRELOAD=%s CLOCK_SHIFT_S=3600\n" % SHIFT)
     host.sh("systemctl daemon-reload; systemctl restart etcd")
-    reader.follow("disaster-recovery.md", "Fix clock skew")
+    reader.follow(PAGE, "Fix clock skew")
     reader.follow("production.md", "Verify the cluster")
     host.sh("rm %s; systemctl daemon-reload; systemctl restart etcd" % drop_in)
-    (commands, output), = blocks("disaster-recovery.md", "Fix clock skew")
+    (commands, output), = blocks(PAGE, "Fix clock skew")
     reader.run((commands, output.replace("wrong", "right")))
 
 
@@ -107,7 +91,7 @@ def lost_password(reader):
     admin = reader.hosts["admin"]
     enter(admin, "rm pki/root.*; etcdutl cert revoke pki root; "
           "etcdutl cert create pki --clients root")
-    enter(admin, *blocks("disaster-recovery.md", "Reset a lost root password")[0], password="second")
+    enter(admin, *blocks(PAGE, "Reset a lost root password")[0], password="second")
     enter(admin, "etcdctl --user root:second user get root", "User: root\nRoles: root\n")
     enter(admin, "etcdctl --user 'root:%s' user list 2>&1 | grep 'authentication failed'" % PASSWORD)
 

@@ -82,7 +82,7 @@ def alerts(reader):
         host.sh("systemctl stop etcd && ! systemctl start etcd-backup")
     expect(active, caused)
     expect('ALERTS{alertname="EtcdMajorityDown", alertstate="firing"}', ["EtcdMajorityDown"])
-    enter(reader.members[0], *blocks("disaster-recovery.md", "Recover from quorum loss")[0])
+    enter(reader.members[0], "etcdctl recover | grep '^The cluster has no leader'", repeat=True)
     for host in reader.members[1:]:
         host.sh("systemctl start etcd && systemctl start etcd-backup")
     expect(active, [])

@@ -95,7 +95,7 @@ def backups(reader):
     enter(reader.admin, "etcdctl put /app/config later")
     for host in reader.members:
         copy(reader.admin, "/root/etcd.db", host, "/backups/etcd.db")
-    reader.follow("backup.md", "Restore a cluster from a snapshot")
+    reader.follow("backup.md", "Restore by hand")
     for host in reader.members:
         enter(reader.admin, at(host) + "get /app/config --print-value-only", "blue\n", repeat=True)
 

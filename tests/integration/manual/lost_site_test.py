@@ -5,7 +5,7 @@
 import sys
 
 from ledger import blocks, check_all_ran
-from reader import copy, enter, installed
+from reader import enter, installed
 
 LOSE = "systemctl kill -s KILL etcd; systemctl stop etcd; rm -r /var/lib/etcd/member /etc/etcd/tls /backups"
 AS_APP = "ETCDCTL_CERT=pki/app.crt ETCDCTL_KEY=pki/app.key etcdctl "
@@ -28,13 +28,9 @@ def main(build):
             host.sh(LOSE)
         reader.hand_out_certificates()
         reader.follow("production.md", "Configure")
-        make, restore, follow_on = blocks("backup.md", "Recover from the loss of a site")
-        reader.run(make)
-        for host in reader.members:
-            copy(admin, "/root/etcd.db", host)
-        reader.run(restore)
+        reader.recover_as("backup.md", "Recover from the loss of a site", spare=reader.members)
         reader.follow("production.md", "Verify the cluster", "Enable backups")
-        reader.run(follow_on)
+        reader.run(blocks("backup.md", "Recover from the loss of a site")[1])
 
         enter(admin, AS_APP + "get /app/ --prefix --print-value-only", "blue\nword\n")
         enter(admin, AS_APP + "put /other red 2>&1 | tail -n 1", "Error: etcdserver: permission denied\n")

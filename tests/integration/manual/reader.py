@@ -11,6 +11,7 @@ import re
 import shlex
 import shutil
 import tempfile
+import time
 
 from harness.hosts import Network
 from harness.packages import make_deb
@@ -94,6 +95,41 @@ class Reader:
             print(page, heading or "", flush=True)
             for block in blocks(page, heading):
                 self.run(block, hosts)
+
+    def at(self, address):
+        return next(host for host in self.hosts.values() if host.address == address)
+
+    def type_printed(self, host, command):
+        """The hosts have no sshd, so the test copies the files."""
+        if pushed := re.fullmatch(r"scp ~(\S+) root@(.*):", command):
+            copy(host, "/root" + pushed[1], self.at(pushed[2]))
+        elif pulled := re.fullmatch(r"scp root@(.*):(\S+) ~(\S+)", command):
+            copy(self.at(pulled[1]), "/root/" + pulled[2], host, "/root" + pulled[3])
+        else:
+            enter(host, command, repeat=" member " in command)  # the members must have been connected for some seconds
+
+    def recover(self, host, commands, gone=(), spare=(), until="The cluster is healthy"):
+        """Does what `etcdctl recover` prints, until it says `until`. Returns where and how it was called last.
+
+        `gone` cannot be reached. `spare` are the hosts to go on at if it asks for any member's host or a new one."""
+        spare, end = list(spare), time.monotonic() + 3 * DEADLINE_S
+        while until not in (said := enter(host, "{ %s\n} || true" % commands)):
+            print(said.partition("\n\n")[0], flush=True)
+            steps = [(place, line) for place, lines in re.findall(r"^# (.*)\n((?:.+\n)+)", said, re.M) for line in lines.splitlines()]
+            assert steps and time.monotonic() < end, said
+            if steps[0][0].removeprefix("on ") in gone:
+                steps = [next(step for step in steps if {*"".join(re.findall(r"--gone (\S+)", step[1])).split(",")} <= {*gone})]
+            for place, line in steps:
+                host = self.admin if place.startswith("where") else self.hosts.get(place.removeprefix("on ")) or spare.pop(0)
+                if line.startswith("etcdctl recover"):
+                    commands = line
+                    break
+                self.type_printed(host, line)
+        return host, commands
+
+    def recover_as(self, page, heading, number=0, **more):
+        commands, _ = blocks(page, heading)[number]
+        return self.recover(self.hosts[re.match(r"# on (\w+)", commands)[1]], commands, **more)
 
     def hand_out_certificates(self):
         pack, unpack = blocks("production.md", "Distribute the certificates")

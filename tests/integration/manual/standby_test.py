@@ -7,7 +7,6 @@ import contextlib
 import itertools
 import os
 import pathlib
-import re
 import statistics
 import subprocess
 import sys
@@ -169,17 +168,9 @@ class Play:
 
     def takeover_does_nothing(self, reason):
         pid = self.standby.main_pid()
-        status, _, said = self.standby.try_sh("cd; " + blocks(PAGE, "Take over")[2][0])
+        status, _, said = self.standby.try_sh("etcd force --without etcd1,etcd2,etcd3 --check")
         assert status == 1 and reason in said and self.standby.main_pid() == pid, said
-
-    def keeps_data_while_stopped(self, host, block):
-        """The block is pasted on a later day, while a voter is down."""
-        inode = "stat -c %i /var/lib/etcd/member"
-        before = host.sh("systemctl stop etcd; " + inode)
-        host.try_sh("cd; " + block[0])
-        assert host.sh(inode) == before
-        host.sh("systemctl start etcd")
-        enter(self.admin, "etcdctl endpoint health", repeat=True)
+        assert "etcd force" not in self.standby.try_sh("etcdctl recover --gone etcd1,etcd2,etcd3")[1]
 
     def drill(self):
         """Also the two mistakes: a forced start, and the takeover's commands beside a healthy first site."""
@@ -207,12 +198,14 @@ class Play:
             enter(host, "! systemctl start etcd && journalctl -u etcd | grep 'so it stays out'; systemctl stop etcd")
         self.set_line()
 
+    def force(self):
+        return self.reader.recover_as(PAGE, "Take over", 1, gone=MEMBERS, spare=[self.standby], until="The cluster serves")
+
     def give_up(self):
         """The first site was only out of reach, and has been turned away since."""
         reader, admin = self.reader, self.admin
-        fence, _, make_cluster, *_ = blocks(PAGE, "Take over")
-        reader.run(fence)
-        reader.run(make_cluster)
+        reader.run(blocks(PAGE, "Take over")[0])
+        self.force()
         self.first_site_returns()
         self.standby.sh("systemctl stop etcd")
         reader.follow(PAGE, "Give up")
@@ -233,7 +226,7 @@ class Play:
     def take_over(self, second_standby=None):
         """The line fails first, so the first site accepts writes that the standby never gets. Returns those."""
         reader, admin, writer = self.reader, self.admin, self.writer
-        fence, ask_archive, make_cluster, move_clients, *grow = blocks(PAGE, "Take over")
+        fence, _, move_clients = blocks(PAGE, "Take over")
         with writer.writing(MEMBERS):
             writer.wait_writes(50)
             self.set_line(cut=1)
@@ -241,12 +234,10 @@ class Play:
             enter(self.standby, "! curl -sf http://192.168.1.11:2381/readyz", repeat=True)
             reader.run(fence)
         enter(admin, "! (%s)" % blocks(PAGE, "Drill")[0][0].splitlines()[1])
-        admin.sh("rm -f /root/copy.db")
-        reader.run(ask_archive)
         if second_standby:
             second_standby.sh("systemctl start --no-block etcd")
         began = time.monotonic()
-        reader.run(make_cluster)
+        call = self.force()
         enter(admin, "ETCDCTL_ENDPOINTS=https://192.168.1.11:2379 " + AS_APP + "put /app/config green", "OK\n")
         print("first write after %.1f s" % (time.monotonic() - began), flush=True)
         self.takeover_does_nothing("only voter already")
@@ -261,44 +252,37 @@ class Play:
         if second_standby:
             enter(second_standby, "ls /var/lib/etcd/member/forced-out", repeat=True)
         with writer.writing(STANDBYS):
-            for block in grow:
-                reader.run(block)
+            reader.recover(*call, gone=MEMBERS, spare=self.standbys[2 if second_standby else 1:])
             writer.wait_writes(10)
         self.takeover_does_nothing("no other member")
-        self.keeps_data_while_stopped(self.standby, make_cluster)
         reader.follow("production.md", "Enable backups", hosts=self.standbys[1:])
         self.standby.sh("systemctl start etcd-backup && /usr/libexec/etcd-backup --check")
         return lost
 
     def recover(self, lost):
-        reader, admin = self.reader, self.admin
-        save, compare = blocks(PAGE, "Recover the lost writes")
-        ends = [[int(number) for number in re.search(r"term (\d+), entry (\d+)", said).groups()] for said in reader.run(save)]
-        copy(reader.members[ends.index(max(ends))], "/root/copy.db", admin)
-        said, = reader.run(compare)
-        assert set(re.findall(r'(?m)^create +"(.*)"', said)) & set(self.writer.acknowledged) == lost
-        enter(admin, re.search(r"  (etcdctl .*)", said)[1] + " && rm copy.db")
+        assert not lost & keys_of(self.admin)
+        self.reader.recover_as(PAGE, "Recover the lost writes", until="joins as a new member")
+        assert lost <= keys_of(self.admin)
 
     def go_back(self):
-        """The last two blocks are first pasted too early, and each but the last is pasted twice."""
-        *moves, empty = blocks(PAGE, "Go back")
-        enter(self.admin, "! (%s)" % re.sub(r"(?m)^(#|sed|systemctl).*\n", "", moves[-1][0]))  # leaves the archiver alone
-        self.reader.run(empty)
-        enter(self.admin, "etcdctl endpoint health", repeat=True)
+        """The last block is first pasted too early."""
+        (join, _), move_clients, (leave, _), empty = blocks(PAGE, "Go back")
+        for host in self.standbys:
+            assert "stop it first" in host.try_sh(empty[0])[2]
         watch = Listener(self.admin, (STANDBYS | MEMBERS).values(), "watch /app/w/ --prefix")
         with self.writer.writing([*STANDBYS, *MEMBERS]):
             wait_for(lambda: watch.lines, "the watch has begun")
             before = set(self.writer.acknowledged)
-            for block in moves:
-                self.reader.run(block)
-                self.reader.run(block)
+            for host in self.reader.members:
+                self.reader.recover(host, join)
+            self.reader.run(move_clients)
             for host in self.standbys:
+                enter(self.admin, leave.replace("standby1", host.name), repeat=True)
                 enter(host, "! systemctl is-active -q etcd", repeat=True)
             self.reader.run(empty)
             self.writer.wait_writes(10)
             self.start_replica()
         watch.wait_for(set(self.writer.acknowledged) - before)
-        self.keeps_data_while_stopped(self.reader.members[0], moves[0])
 
     def check(self, moments):
         """All writes, the lease, the users and the archive's past are there."""

@@ -66,7 +66,7 @@ def rescue_member(scene):
 @rescue
 def rescue_quorum(scene):
     """The survivor has missed the last writes, which only the archive has."""
-    site, survivor = scene.site, scene.host
+    survivor = scene.host
     survivor.halt()
     write_without(scene, survivor)
     for host in survivor.others:
