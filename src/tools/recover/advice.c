@@ -252,6 +252,9 @@ static void say_wait(const struct commands *self)
     else if (plan->strays & HOST_BIT(plan->subject))
         say(self, "wait", happened(self, 0),
             TEXT("Stop %s, so that its data can be read.", subject(self)), "");
+    else if (HOST_IS(host_at(self, plan->subject), RUNS))
+        say(self, "wait", TEXT("The cluster serves, but %s knows no leader.", subject(self)),
+            "Wait for it. If it stays so, `etcd doctor` on its host says which link fails.", "");
     else
         say(self, "wait", TEXT("%s runs, and does not answer yet.", subject(self)),
             "Wait for it. If it stays so, `systemctl status etcd` and `etcd doctor` say why.", "");
@@ -419,8 +422,7 @@ static void say_plan(const struct commands *self)
             TEXT("The cluster serves at revision %" PRId64 ", but %s has %s.", plan->side->revision,
                  source_text(self, plan->source), moment_text(self, plan->source)),
             "If you have rolled the cluster back on purpose, nothing is to be done. Otherwise it "
-            "has "
-            "lost data, so restore a backup.",
+            "has lost data, so restore a backup.",
             "");
         offer_backups(self);
         break;

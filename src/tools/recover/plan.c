@@ -315,6 +315,9 @@ static struct plan plan_for_members(const struct planner *self)
         if (entry && entry->is_learner && !host->is_read_replica && !host->is_etcd)
             return decide(self, PLAN_PROMOTE, i, 0);
     }
+    HOSTS_FOREACH (i, side->usable & IN_STATE(RUNS))
+        if (!host_at(self, i)->has_leader && !host_at(self, i)->is_etcd)
+            return decide(self, PLAN_WAIT, i, 0);
     HOSTS_FOREACH (i, side->usable)
         if (host_at(self, i)->trouble[0])
             return decide(self, PLAN_UNWELL, i, 0);

@@ -16,7 +16,7 @@ enum plan_kind {
     PLAN_HEALTHY,
     PLAN_UNWELL,        /* `subject` has a trouble that no recovery cures */
     PLAN_BEHIND_BACKUP, /* `source` has more than the cluster */
-    PLAN_WAIT,          /* for `subject` to answer, or else for an election */
+    PLAN_WAIT,          /* for `subject` to answer or to find the leader; or for an election */
     PLAN_NOBODY,        /* no host is known that could be visited */
     PLAN_VISIT,         /* run the command on `subject`; `hosts` are silent */
     PLAN_SPLIT,         /* the operator must choose among the standing sides */

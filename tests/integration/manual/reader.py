@@ -116,7 +116,9 @@ class Reader:
         while until not in (said := enter(host, "{ %s\n} || true" % commands)):
             print(said.partition("\n\n")[0], flush=True)
             steps = [(place, line) for place, lines in re.findall(r"^# (.*)\n((?:.+\n)+)", said, re.M) for line in lines.splitlines()]
-            assert steps and time.monotonic() < end, said
+            assert (steps or "needs no recovery" in said) and time.monotonic() < end, said
+            if not steps:  # a member is still catching up
+                continue
             if steps[0][0].removeprefix("on ") in gone:
                 steps = [next(step for step in steps if {*"".join(re.findall(r"--gone (\S+)", step[1])).split(",")} <= {*gone})]
             for place, line in steps:

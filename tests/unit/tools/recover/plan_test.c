@@ -142,7 +142,8 @@ static void check_plan(const struct world *self)
         if (plan->kind == PLAN_RESTORE && !facts->keep[0])
             assert_false(can_run(host));
         if (plan->kind == PLAN_HEALTHY)
-            assert_true(HOST_IS(host, RUNS) && host->history_id == facts->hosts[0]->history_id);
+            assert_true(HOST_IS(host, RUNS) && host->has_leader &&
+                        host->history_id == facts->hosts[0]->history_id);
         if (replaces_data(plan) && facts->keep[0])
             assert_true(plan->side->hosts & HOST_BIT(0));
     }
