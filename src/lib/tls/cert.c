@@ -54,17 +54,18 @@ struct tls_text tls_cert_serial_text(const X509 *cert)
     return out;
 }
 
-bool tls_general_name_bytes(const GENERAL_NAME *name, struct bytes *ret_bytes)
+/* False unless it is a DNS name or an IP address. */
+static bool host_bytes(const GENERAL_NAME *name, struct bytes *ret_bytes)
 {
     int type;
     const ASN1_STRING *value = GENERAL_NAME_get0_value(name, &type);
-    if (type != GEN_DNS && type != GEN_IPADD && type != GEN_EMAIL && type != GEN_URI)
+    if (type != GEN_DNS && type != GEN_IPADD)
         return false;
     *ret_bytes = tls_string_bytes(value);
     return true;
 }
 
-bool tls_hosts_equal(struct bytes a, struct bytes b)
+static bool hosts_equal(struct bytes a, struct bytes b)
 {
     for (size_t i = 0; a.len == b.len && i < a.len; i++)
         if (tolower(a.data[i]) != tolower(b.data[i]))
@@ -153,7 +154,7 @@ static bool name_matches(struct bytes pattern, struct bytes host)
 {
     if (host.len == 0 || bytes_equal(host, BYTES_LIT(".")))
         return false;
-    if (tls_hosts_equal(pattern, host))
+    if (hosts_equal(pattern, host))
         return true;
     if (host.data[host.len - 1] == '.')
         host.len--;
@@ -161,8 +162,8 @@ static bool name_matches(struct bytes pattern, struct bytes host)
         return false;
     const uint8_t *dot = memchr(host.data, '.', host.len);
     if (dot && bytes_has_prefix(pattern, BYTES_LIT("*.")))
-        return tls_hosts_equal(bytes_skip(pattern, 1), bytes_skip(host, (size_t)(dot - host.data)));
-    return tls_hosts_equal(pattern, host);
+        return hosts_equal(bytes_skip(pattern, 1), bytes_skip(host, (size_t)(dot - host.data)));
+    return hosts_equal(pattern, host);
 }
 
 static struct bytes unmapped(struct bytes ip)
@@ -178,11 +179,51 @@ static bool has_name(const X509 *cert, int type, struct bytes wanted)
     for (int i = 0; !found && i < sk_GENERAL_NAME_num(names); i++) {
         const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
         struct bytes text;
-        if (name->type == type && tls_general_name_bytes(name, &text))
+        if (name->type == type && host_bytes(name, &text))
             found = type == GEN_DNS ? name_matches(text, wanted)
                                     : bytes_equal(unmapped(text), unmapped(wanted));
     }
     GENERAL_NAMES_free(names);
+    return found;
+}
+
+/* ".b.c" of "a.b.c"; empty if there is no dot. */
+static struct bytes parent_of(struct bytes name)
+{
+    const uint8_t *dot = name.len ? memchr(name.data, '.', name.len) : NULL;
+    return bytes_skip(name, dot ? (size_t)(dot - name.data) : name.len);
+}
+
+static bool ends_with_dot(struct bytes name)
+{
+    return name.len && name.data[name.len - 1] == '.';
+}
+
+static bool evades(const GENERAL_NAME *name, const GENERAL_NAME *excluded)
+{
+    struct bytes host, base;
+    if (name->type != excluded->type || !host_bytes(name, &host) || !host_bytes(excluded, &base))
+        return false;
+    if (name->type == GEN_IPADD)
+        return unmapped(host).len != host.len;
+    return ends_with_dot(host) || ends_with_dot(base) ||
+           (bytes_has_prefix(host, BYTES_LIT("*")) && parent_of(base).len &&
+            hosts_equal(parent_of(base), parent_of(host)));
+}
+
+bool tls_cert_evades_exclusion(const X509 *leaf, const X509 *authority)
+{
+    NAME_CONSTRAINTS *constraints = X509_get_ext_d2i(authority, NID_name_constraints, NULL, NULL);
+    if (!constraints)
+        return false;
+    GENERAL_NAMES *names = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
+    bool found = false;
+    for (int i = 0; !found && i < sk_GENERAL_SUBTREE_num(constraints->excludedSubtrees); i++)
+        for (int k = 0; !found && k < sk_GENERAL_NAME_num(names); k++)
+            found = evades(sk_GENERAL_NAME_value(names, k),
+                           sk_GENERAL_SUBTREE_value(constraints->excludedSubtrees, i)->base);
+    GENERAL_NAMES_free(names);
+    NAME_CONSTRAINTS_free(constraints);
     return found;
 }
 

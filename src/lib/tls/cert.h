@@ -30,11 +30,6 @@ static inline struct bytes tls_string_bytes(const ASN1_STRING *string)
     return bytes_of(ASN1_STRING_get0_data(string), (size_t)ASN1_STRING_length(string));
 }
 
-/* False unless it is one of the kinds that Go reads: DNS name, IP address, mail address or URI. */
-bool tls_general_name_bytes(const GENERAL_NAME *name, struct bytes *ret_bytes);
-/* Ignores the case of ASCII letters. */
-bool tls_hosts_equal(struct bytes a, struct bytes b);
-
 /* A new certificate that threads may share; NULL unless the bytes are exactly one certificate. */
 X509 *tls_cert_decode(struct bytes der);
 /* In TLS 1.2, OpenSSL neither shows nor accepts a server's EC certificate whose keyUsage lacks
@@ -50,5 +45,9 @@ unsigned tls_cert_list_hosts(const X509 *cert, struct tls_reason *out);
 bool tls_cert_has_ip(const X509 *cert, struct bytes ip);
 /* host is a name or an IP address. Only subject alternative names count, never the common name. */
 bool tls_cert_has_host(const X509 *cert, const char *host);
+/* OpenSSL compares names with an authority's exclusions as text, but tls_cert_has_host reads more
+ * into a name. True if the leaf could name an excluded host that way: by a wildcard, by a final
+ * dot, or by the IPv6 form of an IPv4 address. */
+bool tls_cert_evades_exclusion(const X509 *leaf, const X509 *authority);
 /* Fails: ERR_USAGE if it has expired or is not valid yet. */
 err tls_cert_check_dates(const X509 *cert, struct tls_reason *ret_reason);

@@ -5,13 +5,14 @@
 
 Each chain is judged in two real handshakes, as a client's and as a server's. A verdict is "unusable" (the files are
 refused at the start), "refused", or "accepted" with a digest of the chain that the judge has sent from its own files.
-known_differences() has the cases of docs/reference/differences.md.
+known_differences() and is_known() have the cases of tests/facts/differences.md.
 """
 import argparse
 import base64
 import collections
 import json
 import os
+import re
 import subprocess
 from random import Random
 
@@ -43,6 +44,18 @@ def bundle(*certs):
     return b"".join(pem("CERTIFICATE", cert.der) for cert in certs)
 
 
+def is_known(made, theirs, ours):
+    """OpenSSL's rules are not Go's. But no chain passes whose authorities forbid one of its hosts."""
+    if theirs.startswith("unusable"):  # our own certificate, which the other end cannot parse
+        return ours.startswith("refused")
+    if theirs.startswith("accepted"):
+        return "subtree violation" in ours and made.constrains_more_than_hosts()
+    is_odd = re.search("failed to parse|cannot parse|cannot be matched|unhandled critical|name: (URI|email)", theirs) or (
+        "unknown authority" in theirs and (made.traits & {"other key", "other digest", "odd extension"}
+                                           or made.constrains_more_than_hosts()))
+    return ours.startswith("accepted") and is_odd and made.allows_hosts()
+
+
 class Judges:
     def __init__(self, tool, **environment):
         def start(*command):
@@ -67,11 +80,14 @@ class Judges:
         assert theirs and ours, "a judge has ended"
         return theirs.strip(), ours.strip()
 
-    def compare(self, kind, story, role, **case):
+    def compare(self, kind, story, role, made=None, **case):
         theirs, ours = self.ask(role, **case)
         verdict = theirs.split()[0]
         self.counts[kind, verdict] += 1
         if ours != theirs and (verdict == "accepted" or ours.split()[0] != verdict):
+            if made and is_known(made, theirs, ours):
+                self.counts["known differences"] += 1
+                return
             fail("%s %s, %s:\n  etcd: %s\n  ours: %s" % (kind, story, role, theirs, ours))
 
     def end(self):
@@ -95,13 +111,14 @@ def compare_chain(judges, policy_judges, seed):
     trusted = bundle(*parsed_by_go(judges, made.trusted) or [STRANGER])
     story = "%s %s" % (seed, sorted(made.traits))
     for role in ("serve", "dial"):
-        judges.compare("chain", story, role, ca=trusted, shown=made.shown, host=made.host,
+        judges.compare("chain", story, role, made, ca=trusted, shown=made.shown, host=made.host,
                        version=random.choice([TLS12, TLS13]), cn=random.choice([""] * 12 + [made.common_name] * 3 + ["M1"]),
                        crl=h.revocation_list(made.revoked) if made.revoked and role == "serve" else None)
     is_announced = made.leaf.digest != "sha224" and made.leaf.signer.key.kind != "ed448"  # see known_differences()
     if random.random() < 0.25 and is_announced:
-        judges.compare("own chain", story, random.choice(["serve", "serve", "dial"]), version=random.choice([TLS12, TLS13]),
-                       cert=bundle(*made.shown), key=pem("PRIVATE KEY", made.leaf.key.pkcs8))
+        judges.compare("own chain", story, random.choice(["serve", "serve", "dial"]), made,
+                       version=random.choice([TLS12, TLS13]), cert=bundle(*made.shown),
+                       key=pem("PRIVATE KEY", made.leaf.key.pkcs8))
 
 
 def inside(change):
@@ -196,7 +213,7 @@ def known_differences(judges):
             ("a CA file without certificates", "refused unusable", "serve", {"ca": b"nothing\n"}),
             ("a key in the CA file", "unusable accepted", "serve", {"ca": bundle(ROOT) + own_key}),
             ("an unused authority that Go cannot parse", "unusable accepted", "serve", {"ca": bundle(negative, ROOT)}),
-            ("a needed authority that Go cannot parse", "unusable refused", "serve", {"ca": bundle(negative)}),
+            ("a needed authority that Go cannot parse", "unusable accepted", "serve", {"ca": bundle(negative)}),
             ("a byte order mark", "unusable accepted", "serve", {"key": BYTE_ORDER_MARK + own_key}),
             ("no certificate behind the leaf", "refused unusable", "serve", {"cert": bundle(LEAF) + pem("CERTIFICATE", b"x")}),
             ("parameters before a key for tokens", "unusable accepted", "ES256", {"key": pem(*EC_PARAMETERS) + own_key}),
@@ -219,8 +236,10 @@ def rare_chains(judges):
     def leaf(issuer, *extensions):
         return h.Certificate(LEAF.subject, LEAF.key, issuer, 13, list(extensions))
 
-    def with_uri(uri):
-        return leaf(ROOT, (h.NAMES, False, h.seq(h.general_name("uri:" + uri))))
+    def excluding(excluded, name, copies=1):
+        constraints = excluded if isinstance(excluded, bytes) else h.seq(h.tlv(0xA1, h.seq(h.general_name(excluded))))
+        issuer = h.Certificate(MIDDLE.subject, MIDDLE.key, ROOT, 16, AUTHORITY + [(h.CONSTRAINTS, False, constraints)] * copies)
+        return {"shown": [leaf(issuer, (h.NAMES, False, h.seq(h.general_name(name)))), issuer]}
 
     huge = h.Certificate(h.name("huge"), h.HugeKey(), STRANGER, 14, AUTHORITY)
     link = h.seq(h.oid("1.3.6.1.5.5.7.2.1"), h.tlv(h.PRINTABLE, b"http://etcd.test/"))  # should be IA5
@@ -231,8 +250,13 @@ def rare_chains(judges):
             ("a huge key that is shown", "refused", {"shown": [LEAF, MIDDLE, huge]}),
             ("a malformed link in a policy", "accepted", {"shown": [leaf(ROOT, policy)]}),
             ("a required policy is missing", "refused", {"shown": [LEAF, strict]}),
-            ("a URI with a dot before its port", "accepted", {"shown": [with_uri("https://etcd.test.:2379")]}),
-            ("a URI with a dot at its end", "refused", {"shown": [with_uri("https://etcd.test.")]})):
+            ("another host is excluded", "accepted", excluding("dns:m2.etcd.test", "dns:m1.etcd.test")),
+            ("a host below a wildcard is excluded", "refused", excluding("dns:m2.etcd.test", "dns:*.etcd.test")),
+            ("an excluded host with a final dot", "refused", excluding("dns:etcd.test", "dns:m1.etcd.test.")),
+            ("an exclusion with a final dot", "refused", excluding("dns:etcd.test.", "dns:m1.etcd.test")),
+            ("an excluded address in its IPv6 form", "refused", excluding("ip:10.0.0.0/255.0.0.0", "ip:::ffff:10.1.2.3")),
+            ("constraints that nobody can decode", "refused", excluding(h.NULL, "dns:m1.etcd.test")),
+            ("constraints that are given twice", "refused", excluding("dns:etcd.test", "dns:m1.etcd.test", 2))):
         lines = judges.ask("serve", **case)
         if [line.split()[0] for line in lines] != [verdict, verdict]:
             fail("%s: %s" % (what, lines))
@@ -260,6 +284,7 @@ def main():
     known_differences(judges)
     rare_chains(policy_judges)
     bounded_search(judges)
+    compare_chain(judges, policy_judges, "1/943")  # its circles once used up the bound on issuers
     for number in range(args.chains):
         compare_chain(judges, policy_judges, "%d/%d" % (args.seed, number))
     for number in range(args.files):

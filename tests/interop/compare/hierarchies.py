@@ -172,6 +172,39 @@ ODD_EXTENSIONS = [("1.2.3.4", NULL), ("2.16.840.1.113730.1.1", key_usage(0xC4)),
                   ("1.3.6.1.5.5.7.1.1", seq(seq(oid("1.3.6.1.5.5.7.48.2"), general_name("uri:http://etcd.test/ca"))))]
 
 
+def parts_of(der):
+    """The tag and the content of each value."""
+    while der:
+        start = 2 + (der[1] - 128 if der[1] > 127 else 0)
+        end = start + (int.from_bytes(der[2:start]) if start > 2 else der[1])
+        yield der[0], der[start:end]
+        der = der[end:]
+
+
+def listed_in(cert, extension):
+    return [part for kind, _, value in cert.extensions or () if kind == extension for part in parts_of(next(parts_of(value))[1])]
+
+
+def subtrees(cert, wanted):
+    """The permitted (0xA0) or excluded (0xA1) names."""
+    return [next(parts_of(subtree)) for tag, listed in listed_in(cert, CONSTRAINTS) if tag == wanted
+            for _, subtree in parts_of(listed)]
+
+
+def covers(kind, base, host, by_wildcard=False):
+    if kind == 0x87:
+        return len(base) == 2 * len(host) and not any((a ^ b) & mask for a, b, mask in zip(host, base, base[len(host):]))
+    base, host = base.lower().rstrip(b"."), host.lower().rstrip(b".")
+    return (not base or (b"." + host).endswith(b"." + base.lstrip(b"."))
+            or (by_wildcard and host == b"*." + base.partition(b".")[2]))
+
+
+def may_name(authority, kind, host):
+    permitted, excluded = ([base for tag, base in subtrees(authority, which) if tag == kind] for which in (0xA0, 0xA1))
+    return ((not permitted or any(covers(kind, base, host) for base in permitted))
+            and not any(covers(kind, base, host, by_wildcard=True) for base in excluded))
+
+
 class Hierarchy:
     """`trusted` and `shown` are lists of Certificate. `traits` tells what was done, for reports and counts."""
 
@@ -201,6 +234,18 @@ class Hierarchy:
         self.revoked = []
         if self.odd("revocations", 0.1):
             self.revoked = [999, *(c.serial for c in self.shown if c.issuer and c.serial > 0 and random.random() < 0.3)]
+
+    def constrains_more_than_hosts(self):
+        return any(tag not in (0x82, 0x87) for c in self.authorities for which in (0xA0, 0xA1) for tag, _ in subtrees(c, which))
+
+    def allows_hosts(self):
+        """Whether authorities that may all name each of the leaf's hosts lead to a trusted certificate."""
+        hosts = [(kind, host) for kind, host in listed_in(self.leaf, NAMES) if kind in (0x82, 0x87)]
+        fit = [c for c in self.shown[1:] + self.trusted if all(may_name(c, *host) for host in hosts)]
+        reached = [self.leaf]
+        for cert in reached:
+            reached += [c for c in fit if c.key is cert.signer.key and c not in reached]
+        return any(cert in self.trusted for cert in reached)
 
     def odd(self, trait, chance):
         happens = self.random.random() < chance * self.oddness
