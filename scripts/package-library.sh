@@ -91,4 +91,4 @@ echo "libcoracle 1 libcoracle1 (>= $version)" >"$work/libcoracle1/DEBIAN/shlibs"
 depends=$(deb_depends "$work/libcoracle1/usr/$lib/libcoracle.so.1")
 make_deb libcoracle1 libs "shared library" "Depends: $depends"
 make_deb libcoracle-dev libdevel "development files" "Depends: libcoracle1 (= $version)
-Recommends: pkg-config, libdeflate-dev, libnghttp2-dev, libprotobuf-c-dev, libssl-dev, libuv1-dev"
+Recommends: pkg-config, libdeflate-dev, libnghttp2-dev, libprotobuf-c-dev, libssl-dev, libutf8proc-dev, libuv1-dev"

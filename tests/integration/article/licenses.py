@@ -6,7 +6,7 @@ LIBRARIES = {"glibc": "GNU Lesser", "openssl": "Apache", "nghttp2": "Permission 
              "libyaml": "Permission is hereby granted", "c-ares": "Permission", "libdeflate": "Permission is hereby",
              "libxcrypt": "Lesser", "llhttp": "Permission is hereby granted", "curl": "Daniel Stenberg",
              "expat": "Permission is hereby granted", "libzstd": "Redistribution", "libsodium": "Frank Denis",
-             "wslay": "Tatsuhiro Tsujikawa"}
+             "wslay": "Tatsuhiro Tsujikawa", "utf8proc": "Permission is hereby granted"}
 
 
 def check_licenses(folder):
