@@ -102,9 +102,8 @@ static bool is_exempt(const struct endpoint *to)
 
 static void append_escaped(struct buf *out, const char *host)
 {
-    for (const char *at = host; *at; at++)
-        CHECK(err_ok(isgraph((unsigned char)*at) ? buf_printf(out, "%c", *at)
-                                                 : buf_printf(out, "%%%02X", (unsigned char)*at)));
+    CHECK(err_ok(buf_reserve(out, 3 * strlen(host) + 1)));
+    out->len += percent_encode(bytes_str(host), "%" PERCENT_PUNCTUATION, out->data + out->len);
 }
 
 /* user_info is "user" or "user:password", as a URL escapes them. */

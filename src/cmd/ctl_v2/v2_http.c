@@ -1,11 +1,11 @@
 #include "ctl_v2/v2.h"
 
 #include "base/clock.h"
+#include "base/percent.h"
 #include "base/secret.h"
 #include "client/follow.h"
 #include "tool/ctl.h"
 
-#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -34,34 +34,17 @@ int v2_error(int code, const char *format, ...)
 
 /* ---- escapes ---------------------------------------------------------------------------- */
 
-static const char *escape(const char *text, const char *kept, bool plus, struct arena *arena)
-{
-    static const char digits[] = "0123456789ABCDEF";
-    char *out = (char *)arena_alloc_bytes(arena, strlen(text) * 3 + 1), *at = out;
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
-        if (isalnum(c) || strchr(kept, c)) {
-            *at++ = (char)c;
-        } else if (plus && c == ' ') {
-            *at++ = '+';
-        } else {
-            *at++ = '%';
-            *at++ = digits[c >> 4];
-            *at++ = digits[c & 15];
-        }
-    }
-    *at = 0;
-    return out;
-}
-
 const char *v2_path_escape(const char *text, struct arena *arena)
 {
-    return escape(text, "-_.~$&+,/:;=@", false, arena);
+    return percent_encoded(bytes_str(text), "$&+,/:;=@", arena);
 }
 
 const char *v2_form_escape(const char *text, struct arena *arena)
 {
-    return escape(text, "-_.~", true, arena);
+    char *escaped = percent_encoded(bytes_str(text), " ", arena);
+    for (char *blank = escaped; (blank = strchr(blank, ' '));)
+        *blank = '+';
+    return escaped;
 }
 
 /* ---- json ------------------------------------------------------------------------------- */

@@ -64,23 +64,6 @@ static const char *unescape(struct arena *arena, struct bytes text)
     return plain;
 }
 
-static const char *escape(struct arena *arena, struct bytes text)
-{
-    char *escaped = ARENA_ARRAY(arena, char, 3 * text.len + 1), *to = escaped;
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t byte = text.data[i];
-        if (byte < 0x80 && !strchr(" \\^`{|}", byte)) {
-            *to++ = (char)byte;
-            continue;
-        }
-        *to++ = '%';
-        *to++ = "0123456789ABCDEF"[byte >> 4];
-        *to++ = "0123456789ABCDEF"[byte & 15];
-    }
-    *to = '\0';
-    return escaped;
-}
-
 bool url_read_port(struct bytes text, uint16_t *ret_port)
 {
     uint64_t port;
@@ -150,7 +133,8 @@ static const char *read_url(struct arena *arena, struct bytes text, struct url *
     struct bytes tail = bytes_skip(text, rest.len); /* it means nothing, but is part of the text */
     if (tail.len && span_until(tail, "#") == tail.len - 1)
         tail.len--;
-    url->text = arena_printf(arena, "%s:%s%s", scheme_names[url->scheme], escape(arena, rest),
+    url->text = arena_printf(arena, "%s:%s%s", scheme_names[url->scheme],
+                             percent_encoded(rest, "!\"#$%&'()*+,/:;<=>?@[]", arena),
                              arena_copy_str(arena, tail));
     return url->scheme == URL_UNIX || url->scheme == URL_UNIXS ? read_socket(arena, rest, url)
                                                                : read_address(arena, rest, url);

@@ -1,6 +1,7 @@
 #include "rpc/grpc.h"
 
 #include "base/number.h"
+#include "base/percent.h"
 
 #include <stdio.h>
 
@@ -68,32 +69,14 @@ void grpc_timeout_format(uint64_t timeout_ms, char out[GRPC_TIMEOUT_TEXT_BYTES])
 
 /* ---- grpc-message ----------------------------------------------------------------------- */
 
-static bool message_plain(uint8_t c)
-{
-    return c >= 0x20 && c <= 0x7e && c != '%';
-}
-
 size_t grpc_message_encoded_size(struct bytes text)
 {
-    size_t size = text.len;
-    for (size_t i = 0; i < text.len; i++)
-        size += message_plain(text.data[i]) ? 0 : 2;
-    return size;
+    return percent_encode(text, " " PERCENT_PUNCTUATION, NULL);
 }
 
 void grpc_message_encode(struct bytes text, uint8_t *out)
 {
-    static const char digits[] = "0123456789ABCDEF";
-    for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.data[i];
-        if (message_plain(c)) {
-            *out++ = c;
-            continue;
-        }
-        *out++ = '%';
-        *out++ = (uint8_t)digits[c >> 4];
-        *out++ = (uint8_t)digits[c & 15];
-    }
+    (void)percent_encode(text, " " PERCENT_PUNCTUATION, out);
 }
 
 /* ---- paths and headers ------------------------------------------------------------------ */

@@ -1,8 +1,8 @@
 #include "objects/s3_sign.h"
 
 #include "base/check.h"
+#include "base/percent.h"
 
-#include <ctype.h>
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -13,15 +13,7 @@
 
 const char *s3_escape(const char *text, const char *kept, struct arena *arena)
 {
-    char *escaped = arena_alloc(arena, 3 * strlen(text) + 1), *at = escaped;
-    for (; *text; text++) {
-        if (isalnum((unsigned char)*text) || strchr("-._~", *text) || strchr(kept, *text))
-            *at++ = *text;
-        else
-            at += snprintf(at, sizeof "%XX", "%%%02X", (unsigned char)*text);
-    }
-    *at = '\0';
-    return escaped;
+    return percent_encoded(bytes_str(text), kept, arena);
 }
 
 void s3_message_add(struct s3_message *self, const char *name, const char *value)
