@@ -31,20 +31,12 @@ static err authority_parse(struct bytes text, struct endpoint *self)
     while (len < text.len && text.data[len] != '/' && text.data[len] != '?')
         len++;
     text.len = len;
-    size_t colon = text.len;
-    while (colon > 0 && text.data[colon - 1] != ':')
-        colon--;
-    if (colon == 0)
+    struct bytes host, port;
+    if (!url_split_host_port(text, &host, &port) || !url_read_port(port, &self->port) ||
+        self->port == 0)
         return ERR_SYNTAX;
-    struct bytes host = bytes_of(text.data, colon - 1);
-    if (!url_read_port(bytes_skip(text, colon), &self->port) || self->port == 0)
-        return ERR_SYNTAX;
-    if (host.len == 0)
+    if (text.data[0] == ':')
         host = BYTES_LIT("127.0.0.1");
-    else if (host.len >= 2 && host.data[0] == '[' && host.data[host.len - 1] == ']')
-        host = bytes_of(host.data + 1, host.len - 2);
-    else if (memchr(host.data, ':', host.len))
-        return ERR_SYNTAX;
     if (!host_ok(host))
         return ERR_SYNTAX;
     if (host.len >= sizeof(self->host))

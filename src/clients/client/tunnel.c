@@ -31,16 +31,14 @@ static char *variable_copy(const char *name, const char *other_name)
  * or NULL if the port is no number. Without a port, *port stays. */
 static char *split_port(char *text, uint16_t *port)
 {
-    char *bracket = text[0] == '[' ? strchr(text, ']') : NULL;
-    char *colon = strchr(bracket ? bracket : text, ':');
-    if (colon && !strchr(colon + 1, ':')) {
-        if (colon[1] && !url_read_port(bytes_str(colon + 1), port))
-            return NULL;
-        *colon = '\0';
-    }
-    if (bracket)
-        *bracket = '\0';
-    return bracket ? text + 1 : text;
+    struct bytes host, digits;
+    if (!url_split_host_port(bytes_str(text), &host, &digits))
+        return text;
+    if (digits.len && !url_read_port(digits, port))
+        return NULL;
+    text += text[0] == '[';
+    text[host.len] = '\0';
+    return text;
 }
 
 static bool network_holds(const char *network, const char *prefix, struct bytes ip)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/url.h"
 #include "io/lookup.h"
 #include "io/socket.h"
 #include "rpc/client.h"
@@ -484,16 +485,14 @@ static bool run_output(void *ctx)
 static err endpoint_parse(const char *endpoint, char ret_host[HOST_BYTES_MAX],
                           struct io_address *ret_address)
 {
-    const char *colon = strrchr(endpoint, ':');
-    if (!colon || colon == endpoint || (size_t)(colon - endpoint) >= HOST_BYTES_MAX)
+    struct bytes host, digits;
+    uint16_t port;
+    if (!url_split_host_port(bytes_str(endpoint), &host, &digits) || !host.len ||
+        host.len >= HOST_BYTES_MAX || !url_read_port(digits, &port) || port == 0)
         return ERR_SYNTAX;
-    char *rest;
-    unsigned long port = strtoul(colon + 1, &rest, 10);
-    if (*rest || port == 0 || port > UINT16_MAX)
-        return ERR_SYNTAX;
-    memcpy(ret_host, endpoint, (size_t)(colon - endpoint));
-    ret_host[colon - endpoint] = 0;
-    return io_lookup_first(ret_host, (uint16_t)port, ret_address);
+    memcpy(ret_host, host.data, host.len);
+    ret_host[host.len] = 0;
+    return io_lookup_first(ret_host, port, ret_address);
 }
 
 static err conns_open(struct load *self)

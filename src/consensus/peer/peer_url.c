@@ -10,27 +10,16 @@
 
 static err parse_host_port(struct peer_url *self)
 {
-    const char *at = self->authority;
-    const char *end;
-    if (*at == '[') {
-        at++;
-        end = strchr(at, ']');
-        if (!end || (end[1] && end[1] != ':'))
-            return ERR_SYNTAX;
-    } else {
-        end = at + strcspn(at, ":");
-    }
-    size_t len = (size_t)(end - at);
-    if (len == 0)
+    struct bytes host, port;
+    if (!url_split_host_port(bytes_str(self->authority), &host, &port) || host.len == 0)
         return ERR_SYNTAX;
-    if (len >= sizeof(self->host))
+    if (host.len >= sizeof(self->host))
         return ERR_LIMIT;
-    memcpy(self->host, at, len);
-    self->host[len] = 0;
+    memcpy(self->host, host.data, host.len);
+    self->host[host.len] = 0;
     url_unescape_zone(self->host);
-    const char *port = *end == ']' ? end + 1 : end;
     self->port = self->is_secure ? HTTPS_PORT : HTTP_PORT;
-    return !*port || url_read_port(bytes_str(port + 1), &self->port) ? OK : ERR_SYNTAX;
+    return !port.data || url_read_port(port, &self->port) ? OK : ERR_SYNTAX;
 }
 
 static err copy_authority(struct peer_url *self, struct bytes text)

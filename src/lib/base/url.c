@@ -73,22 +73,21 @@ bool url_read_port(struct bytes text, uint16_t *ret_port)
     return true;
 }
 
-/* Splits host:port, [v6]:port and :port. */
-static bool split_host_port(struct bytes text, struct bytes *ret_host, struct bytes *ret_port)
+bool url_split_host_port(struct bytes text, struct bytes *ret_host, struct bytes *ret_port)
 {
-    const uint8_t *colon = memrchr(text.data, ':', text.len);
-    if (!colon)
-        return false;
-    struct bytes host = bytes_of(text.data, (size_t)(colon - text.data));
-    if (host.len && host.data[0] == '[') {
-        if (host.data[host.len - 1] != ']')
+    struct bytes host = bytes_of(text.data, span_until(text, ":"));
+    struct bytes rest = bytes_skip(text, host.len);
+    if (bytes_has_prefix(text, BYTES_LIT("["))) {
+        const uint8_t *bracket = memrchr(text.data, ']', text.len);
+        if (!bracket)
             return false;
-        host = bytes_of(host.data + 1, host.len - 2);
-    } else if (memchr(host.data, ':', host.len)) {
-        return false;
+        host = bytes_of(text.data + 1, (size_t)(bracket - text.data) - 1);
+        rest = bytes_skip(text, host.len + 2);
     }
+    if (rest.len && memrchr(rest.data, ':', rest.len) != rest.data)
+        return false;
     *ret_host = host;
-    *ret_port = bytes_skip(text, host.data == text.data ? host.len + 1 : host.len + 3);
+    *ret_port = rest.len ? bytes_skip(rest, 1) : BYTES_NONE;
     return true;
 }
 
@@ -103,7 +102,7 @@ static const char *read_address(struct arena *arena, struct bytes rest, struct u
     struct bytes address = url_host_port(rest), host, port;
     if (span_until(rest, " \\^`{|}") < rest.len) /* as a template leaves them: ${HOST} */
         return "URL holds a blank or one of \\^`{|}";
-    if (!split_host_port(address, &host, &port) || !url_read_port(port, &url->port))
+    if (!url_split_host_port(address, &host, &port) || !url_read_port(port, &url->port))
         return no_address;
     if (memchr(rest.data, '/', rest.len))
         return "URL must not contain a path";

@@ -40,6 +40,10 @@ bool url_can_bind(const struct url *self);
 bool url_take_scheme(struct bytes *text, enum url_scheme *ret_scheme);
 /* The host and port in the text that follows "//": without a user, a path or a query. */
 struct bytes url_host_port(struct bytes text);
+/* Splits HOST, HOST:PORT, [IPV6] or [IPV6]:PORT. The host may be empty, and loses its brackets. The
+ * port is not checked; its data is NULL if there is no colon. Returns false for other texts, such
+ * as an IPv6 address without brackets, and leaves the outputs untouched. */
+bool url_split_host_port(struct bytes text, struct bytes *ret_host, struct bytes *ret_port);
 /* Returns false unless the text is a decimal number up to 65535. */
 bool url_read_port(struct bytes text, uint16_t *ret_port);
 /* Rewrites fe80::1%25eth0 as fe80::1%eth0 (RFC 6874). */

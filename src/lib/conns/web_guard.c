@@ -1,5 +1,6 @@
 #include "conns/web_guard.h"
 
+#include "base/url.h"
 #include "rpc/http_target.h"
 #include "tls/socket.h"
 
@@ -7,12 +8,8 @@
 
 struct bytes web_host_name(struct bytes host)
 {
-    if (host.len && host.data[0] == '[') {
-        const uint8_t *end = memchr(host.data, ']', host.len);
-        return end ? bytes_of(host.data + 1, (size_t)(end - host.data) - 1) : host;
-    }
-    const uint8_t *colon = host.len ? memrchr(host.data, ':', host.len) : NULL;
-    return colon ? bytes_of(host.data, (size_t)(colon - host.data)) : host;
+    (void)url_split_host_port(host, &host, &(struct bytes){0});
+    return host;
 }
 
 bool web_list_has(const char *const *list, struct bytes text)

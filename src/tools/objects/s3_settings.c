@@ -11,6 +11,7 @@
  *    in quotes and for AWS_DEFAULT_PROFILE. A refusal by the bucket names what was passed over. */
 #include "objects/s3_settings.h"
 
+#include "base/url.h"
 #include "objects/objects_internal.h"
 #include "objects/secret_file.h"
 #include "objects/transport.h"
@@ -365,12 +366,13 @@ static err find_sts(struct s3_web_identity *self, const struct profile *profile,
 /* As in Amazon's SDKs, secrets travel without TLS only within this host. */
 static bool is_local_agent(const char *host_and_port, struct arena *arena)
 {
-    static const char *const agents[] = {"localhost", "[::1]", ECS_AGENT, "169.254.170.23",
-                                         "[fd00:ec2::23]"};
-    char *host = arena_copy_str(arena, bytes_str(host_and_port)), *colon = strrchr(host, ':');
+    static const char *const agents[] = {"localhost", "::1", ECS_AGENT, "169.254.170.23",
+                                         "fd00:ec2::23"};
+    struct bytes name, port;
+    if (!url_split_host_port(bytes_str(host_and_port), &name, &port))
+        return false;
+    const char *host = arena_copy_str(arena, name);
     uint8_t address[4];
-    if (colon && !strchr(colon, ']'))
-        *colon = '\0';
     for (size_t i = 0; i < sizeof agents / sizeof *agents; i++)
         if (strcasecmp(host, agents[i]) == 0)
             return true;
