@@ -1,5 +1,7 @@
 #include "client/client.h"
 
+#include "base/array.h"
+
 #include <string.h>
 
 /* Texts that base's table has because servers say them, but that etcd's clients have no name for.
@@ -24,10 +26,10 @@ bool client_error_known(struct bytes text)
 {
     if (!bytes_has_prefix(text, BYTES_LIT("etcdserver: ")))
         return false;
-    for (size_t i = 0; i < sizeof(unnamed) / sizeof(unnamed[0]); i++)
+    for (size_t i = 0; i < COUNT(unnamed); i++)
         if (bytes_equal(text, bytes_str(unnamed[i])))
             return false;
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+    for (size_t i = 0; i < COUNT(texts); i++)
         if (bytes_equal(text, bytes_str(texts[i])))
             return true;
     return false;

@@ -1,6 +1,8 @@
 /* Turns the results of calls into the library's statuses and error texts. */
 #include "library/library_internal.h"
 
+#include "base/array.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -38,12 +40,11 @@ static enum coracle_status classify(const struct client_result *result)
         [GRPC_PERMISSION_DENIED] = CORACLE_DENIED,  [GRPC_RESOURCE_EXHAUSTED] = CORACLE_EXHAUSTED,
         [GRPC_UNAUTHENTICATED] = CORACLE_DENIED,
     };
-    for (size_t i = 0; result->text.len && i < sizeof(by_text) / sizeof(by_text[0]); i++)
+    for (size_t i = 0; result->text.len && i < COUNT(by_text); i++)
         if (memmem(result->text.data, result->text.len, by_text[i].text, strlen(by_text[i].text)))
             return by_text[i].status;
     size_t code = result->status;
-    return code < sizeof(by_code) / sizeof(by_code[0]) && by_code[code] ? by_code[code]
-                                                                        : CORACLE_FAILED;
+    return code < COUNT(by_code) && by_code[code] ? by_code[code] : CORACLE_FAILED;
 }
 
 enum coracle_status library_status(const struct client_result *result)

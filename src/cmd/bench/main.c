@@ -1,4 +1,5 @@
 /* etcd-bench: puts a load on a cluster of any etcd and says what it took. */
+#include "base/array.h"
 #include "base/crash.h"
 #include "base/number.h"
 #include "bench/load.h"
@@ -83,7 +84,7 @@ static enum work_kind kind_of(const char *text, const char **bad)
                                         [WORK_LIST] = "list",   [WORK_TXN] = "txn",
                                         [WORK_MIXED] = "mixed", [WORK_GRANT] = "grant",
                                         [WORK_LOGIN] = "login", [WORK_FILL] = "fill"};
-    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (unsigned i = 0; i < COUNT(names); i++)
         if (strcmp(text, names[i]) == 0)
             return (enum work_kind)i;
     *bad = "kind";

@@ -1,5 +1,6 @@
 #include "ctl_v2/v2.h"
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/etcd_version.h"
 #include "base/secret.h"
@@ -91,7 +92,7 @@ static const char *endpoints_text(const struct v2_options *options)
         options->endpoint,  getenv("ETCDCTL_ENDPOINT"),
         options->peers,     getenv("ETCDCTL_PEERS"),
     };
-    for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++)
+    for (size_t i = 0; i < COUNT(places); i++)
         if (places[i] && places[i][0])
             return places[i];
     return DEFAULT_ENDPOINTS;

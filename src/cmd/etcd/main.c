@@ -1,4 +1,5 @@
 /* etcd: the server. */
+#include "base/array.h"
 #include "base/crash.h"
 #include "base/etcd_version.h"
 #include "base/huge_pages.h"
@@ -119,7 +120,7 @@ static int run_member(struct config *config)
 static const struct proxy_command *proxy_command_find(const char *name)
 {
     static const struct proxy_command *const commands[] = {&gateway_command, &grpc_proxy_command};
-    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+    for (size_t i = 0; i < COUNT(commands); i++)
         if (strcmp(commands[i]->name, name) == 0)
             return commands[i];
     return NULL;

@@ -60,7 +60,7 @@ static int command_run(struct session *session, const struct session_turn *turn,
     if (!err_ok(io_loop_signal_add(ctl->loop, SIGCHLD, on_child, running)))
         return ctl_fail(CTL_ERROR, "signals cannot be caught");
     struct descendants descendants;
-    descendants_init(&descendants, extra[0], &ctl->arena);
+    descendants_init(&descendants, extra[0]);
     if (session_is_lost(session))
         return fail_as_lost(session, "the command was not run");
     err e =

@@ -1,5 +1,6 @@
 #include "etcdctl/descendants.h"
 
+#include "base/array.h"
 #include "base/number.h"
 
 #include <dirent.h>
@@ -8,6 +9,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -28,15 +30,9 @@ static bool list_has(const struct process_list *self, pid_t id)
     return false;
 }
 
-static void list_append(struct process_list *self, struct arena *arena, pid_t id)
+static void list_append(struct process_list *self, pid_t id)
 {
-    if (self->count == self->capacity) {
-        self->capacity = 2 * self->capacity + 16;
-        pid_t *grown = ARENA_ARRAY(arena, pid_t, self->capacity);
-        if (self->count)
-            memcpy(grown, self->ids, self->count * sizeof(*grown));
-        self->ids = grown;
-    }
+    self->ids = array_grow(self->ids, self->count, &self->capacity, sizeof(*self->ids));
     self->ids[self->count++] = id;
 }
 
@@ -99,7 +95,7 @@ static void scan(const struct descendants *self, struct process_list *found)
                             : list_has(found, parent);
         if (descends && !list_has(found, id)) {
             (void)kill(id, SIGSTOP);
-            list_append(found, self->arena, id);
+            list_append(found, id);
         }
     }
     (void)closedir(proc);
@@ -111,9 +107,9 @@ static bool has_children(void)
     return waitid(P_ALL, 0, &unused, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
-void descendants_init(struct descendants *self, const char *variable, struct arena *arena)
+void descendants_init(struct descendants *self, const char *variable)
 {
-    *self = (struct descendants){arena, has_children(), variable};
+    *self = (struct descendants){has_children(), variable};
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L);
 }
 
@@ -124,7 +120,7 @@ void descendants_terminate(struct descendants *self, pid_t command)
     struct process_list all = {0};
     if (command) {
         (void)kill(command, SIGSTOP);
-        list_append(&all, self->arena, command);
+        list_append(&all, command);
     }
     for (size_t scans = 0, before = SIZE_MAX; all.count != before && scans < SCANS_MAX; scans++) {
         before = all.count;
@@ -134,4 +130,5 @@ void descendants_terminate(struct descendants *self, pid_t command)
         (void)kill(all.ids[i], SIGTERM);
     for (size_t i = all.count; i > 0; i--) /* a shell must not see its jobs as stopped */
         (void)kill(all.ids[i - 1], SIGCONT);
+    free(all.ids);
 }

@@ -69,7 +69,7 @@ static bool passes(const struct client_result *result)
     const err passing[] = {ERR_MEMBER_NOT_ENOUGH_STARTED, ERR_MEMBER_NOT_FOUND,  ERR_MEMBER_EXIST,
                            ERR_MEMBER_NOT_LEARNER,        ERR_LEARNER_NOT_READY, ERR_NOT_LEADER,
                            ERR_NOT_SUPPORTED_FOR_LEARNER, ERR_CONTEXT_DEADLINE};
-    for (size_t i = 0; i < sizeof(passing) / sizeof(passing[0]); i++)
+    for (size_t i = 0; i < COUNT(passing); i++)
         if (bytes_equal(result->text, bytes_str(err_text(passing[i]))))
             return true;
     return result->status == GRPC_UNAVAILABLE || result->status == GRPC_DEADLINE_EXCEEDED;

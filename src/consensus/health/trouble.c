@@ -1,5 +1,7 @@
 #include "health/trouble.h"
 
+#include "base/array.h"
+
 #define NO_WRITES (CANNOT_STORE | NOT_HEALTHY)
 #define ABSENT    (CANNOT_VOTE | NO_WRITES)
 #define YIELDS    (SHOULD_NOT_LEAD | HANDS_OVER)
@@ -42,7 +44,7 @@ static const struct row {
     {TROUBLE_LOG_SLOW, 0, NULL, "has a slow disk"},
     {TROUBLE_LACKS_USERS, SHOULD_NOT_LEAD, NULL, "differs from a peer in users or roles"},
 };
-static_assert(sizeof(rows) / sizeof(rows[0]) == TROUBLE_COUNT, "one row for each trouble");
+static_assert(COUNT(rows) == TROUBLE_COUNT, "one row for each trouble");
 
 bool troubles_imply(unsigned troubles, enum consequence consequence)
 {

@@ -1,5 +1,6 @@
 #include "peer/claim.h"
 
+#include "base/array.h"
 #include "state/ids.h"
 #include "state/member_urls.h"
 
@@ -63,7 +64,7 @@ err claim_refusal_read(unsigned status, struct bytes body)
                         ERR_LEARNER_LIMITS_DIFFER, ERR_CLUSTER_ID_MISMATCH, ERR_NOT_CAPABLE};
     if (status != 412)
         return ERR_UNSUPPORTED;
-    for (size_t i = 0; i < sizeof(told) / sizeof(told[0]); i++)
+    for (size_t i = 0; i < COUNT(told); i++)
         if (bytes_has_prefix(body, bytes_str(err_text(told[i]))))
             return told[i];
     return ERR_UNHEALTHY; /* the barrier or the proposal has found no majority */

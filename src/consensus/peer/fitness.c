@@ -1,5 +1,6 @@
 #include "peer/fitness.h"
 
+#include "base/array.h"
 #include "peer/peers_internal.h"
 
 #include <pthread.h>
@@ -28,7 +29,7 @@ struct bytes fitness_files_text(const struct replica_view *view)
 
 enum files_state fitness_files_parse(struct bytes text)
 {
-    for (unsigned i = 0; i < sizeof(files_texts) / sizeof(files_texts[0]); i++)
+    for (unsigned i = 0; i < COUNT(files_texts); i++)
         if (bytes_equal(text, bytes_str(files_texts[i])))
             return (enum files_state)i;
     return text.len ? FILES_DAMAGED : FILES_UNTOLD;

@@ -1,5 +1,6 @@
 #include "peer/peer_metrics.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "peer/statistics.h"
 
@@ -211,10 +212,9 @@ static void peer_metrics_free(struct peer_metrics *self)
                                   &self->is_replica, &out->success,        &out->failures,
                                   &out->inflights,   &out->seconds,        &in->success,
                                   &in->failures,     &in->inflights,       &in->seconds};
-    static_assert(sizeof(all) / sizeof(all[0]) * sizeof(struct metric) ==
-                      offsetof(struct peer_metrics, releases),
+    static_assert(COUNT(all) * sizeof(struct metric) == offsetof(struct peer_metrics, releases),
                   "a series is missing");
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < COUNT(all); i++)
         metric_unregister(all[i]);
     for (struct peer_release *at = self->releases, *next; at; at = next) {
         next = at->next;

@@ -10,6 +10,7 @@
  * 1. `head` holds the bytes of the fixed-width part that is being read, head_len of them.
  * 2. `blob` holds the bytes of bodies and entries that have arrived, one behind the other.
  * 3. spans[i] is where entry i lies in the blob; the run's last span may still be growing. */
+#include "base/array.h"
 #include "peer/blob.h"
 #include "peer/stream.h"
 #include "peer/stream_frame.h"
@@ -168,11 +169,7 @@ static err entry_begin(struct stream_decoder *self, uint64_t size)
     size_t held = self->blob ? self->blob->len : 0;
     if (size > PEER_FRAME_BYTES_MAX - held)
         return ERR_LIMIT;
-    if (self->entry_at == self->span_cap) {
-        self->span_cap = self->span_cap ? self->span_cap * 2 : 16;
-        self->spans = realloc(self->spans, self->span_cap * sizeof(*self->spans));
-        CHECK(self->spans);
-    }
+    self->spans = array_grow(self->spans, self->entry_at, &self->span_cap, sizeof(*self->spans));
     self->spans[self->entry_at] = (struct span){.offset = held, .len = (size_t)size};
     self->body_left = size;
     self->state = IN_ENTRY;

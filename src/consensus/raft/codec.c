@@ -1,5 +1,6 @@
 #include "raft/codec.h"
 
+#include "base/array.h"
 #include "wire/numbers.h"
 #include "wire/splice.h"
 
@@ -344,7 +345,7 @@ static uint8_t *message_put(uint8_t *p, const struct raft_message *m)
                   {TAG(MESSAGE_FIELD_TERM, WIRE_VARINT), m->term},
                   {TAG(MESSAGE_FIELD_LOG_TERM, WIRE_VARINT), m->log_term},
                   {TAG(MESSAGE_FIELD_INDEX, WIRE_VARINT), m->index}};
-    for (size_t i = 0; i < sizeof(before) / sizeof(before[0]); i++) {
+    for (size_t i = 0; i < COUNT(before); i++) {
         *p++ = before[i].tag;
         p = varint_put(p, before[i].value);
     }

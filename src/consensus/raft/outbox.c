@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "base/bug.h"
 #include "raft/raft_internal.h"
 
@@ -41,13 +42,8 @@ static void generation_hold(struct raft_generation *self, struct raft_blob *blob
 {
     if (!blob)
         return;
-    if (self->blob_count == self->blob_cap) {
-        size_t cap = self->blob_cap ? self->blob_cap * 2 : 64;
-        struct raft_blob **blobs = realloc(self->blobs, cap * sizeof(struct raft_blob *));
-        CHECK(blobs);
-        self->blobs = blobs;
-        self->blob_cap = cap;
-    }
+    self->blobs =
+        array_grow(self->blobs, self->blob_count, &self->blob_cap, sizeof(struct raft_blob *));
     self->blobs[self->blob_count++] = blob;
 }
 
@@ -90,13 +86,7 @@ const struct raft_snapshot *raft_keep_snapshot(struct raft *self,
 
 void raft_outbox_push(struct raft_outbox *self, const struct raft_message *message)
 {
-    if (self->count == self->cap) {
-        size_t cap = self->cap ? self->cap * 2 : 16;
-        struct raft_message *messages = realloc(self->messages, cap * sizeof(*messages));
-        CHECK(messages);
-        self->messages = messages;
-        self->cap = cap;
-    }
+    self->messages = array_grow(self->messages, self->count, &self->cap, sizeof(*self->messages));
     self->messages[self->count++] = *message;
 }
 
@@ -156,13 +146,8 @@ void raft_send(struct raft *self, struct raft_message message)
 
 void raft_push_read_state(struct raft *self, uint64_t index, struct bytes context)
 {
-    if (self->read_state_count == self->read_state_cap) {
-        size_t cap = self->read_state_cap ? self->read_state_cap * 2 : 16;
-        struct raft_read_state *states = realloc(self->read_states, cap * sizeof(*states));
-        CHECK(states);
-        self->read_states = states;
-        self->read_state_cap = cap;
-    }
+    self->read_states = array_grow(self->read_states, self->read_state_count, &self->read_state_cap,
+                                   sizeof(*self->read_states));
     self->read_states[self->read_state_count++] =
         (struct raft_read_state){.index = index, .context = raft_keep_bytes(self, context)};
 }

@@ -1,6 +1,7 @@
 /* A restored or forced member that a former leader reaches exits without the marker
  * `replacing`, unless it is alone and holds data. It has acknowledged nothing in its new
  * history. A restore that goes host by host must end with all members, as with etcd. */
+#include "base/array.h"
 #include "base/prng.h"
 #include "replica/replica_internal.h"
 #include "state/v2_history.h"
@@ -361,7 +362,7 @@ static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
                      (lives ? CALLER_LIVES : 0);
     if (lives && !(theirs && may_be_of_clone(self, theirs)) && note_stranger(self, id))
         facts |= TWO_CALL;
-    for (size_t i = 0; i < sizeof(lone_exits) / sizeof(lone_exits[0]); i++)
+    for (size_t i = 0; i < COUNT(lone_exits); i++)
         if ((facts & lone_exits[i].facts) == lone_exits[i].facts)
             return lone_exits[i].verdict;
     if (theirs && is_older_copy_of(self, theirs) && note_stranger(self, id))

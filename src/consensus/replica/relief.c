@@ -6,6 +6,7 @@
  *    keys, and the newer one all the waste.
  *  - The v2 API keeps its own rule (v2/upkeep.c). Its clients cannot compact, so that rule is
  *    always on, and it counts changes instead of time. */
+#include "base/array.h"
 #include "base/bug.h"
 #include "replica/replica_internal.h"
 
@@ -62,7 +63,7 @@ static uint64_t marked_bytes(const struct replica *self)
 static void sample(struct replica *self)
 {
     struct relief *relief = &self->relief;
-    const unsigned most = sizeof(relief->samples) / sizeof(relief->samples[0]);
+    const unsigned most = COUNT(relief->samples);
     uint64_t step_ms = self->settings.compaction.keep_ms / RELIEF_STEPS + 1;
     if (relief->sample_count &&
         self->now_ms < relief->samples[relief->sample_count - 1].at_ms + step_ms)

@@ -1,4 +1,5 @@
 /* The log's files: the spare, the cut from one segment to the next, the end of old ones. */
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/err_system.h"
 #include "wal/log_internal.h"
@@ -35,11 +36,7 @@ static void held_close(struct wal_log *self, struct log_held *held)
 
 void log_held_add(struct wal_log *self, struct wal_name name, int file)
 {
-    if (self->held_count == self->held_cap) {
-        self->held_cap = self->held_cap ? self->held_cap * 2 : 8;
-        self->held = realloc(self->held, self->held_cap * sizeof(*self->held));
-        CHECK(self->held);
-    }
+    self->held = array_grow(self->held, self->held_count, &self->held_cap, sizeof(*self->held));
     if (self->held_count >= LOG_OPEN_SEGMENTS_MAX)
         held_close(self, &self->held[self->held_count - LOG_OPEN_SEGMENTS_MAX]);
     self->held[self->held_count++] = (struct log_held){name, file};

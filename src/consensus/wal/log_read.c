@@ -1,6 +1,7 @@
 /* The core's side: old entries by place, and when a segment is no longer wanted. */
 #include "wal/log_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/pages.h"
 #include "base/units.h"
@@ -242,11 +243,8 @@ void log_segment_add(struct wal_log *self, struct wal_name name, uint64_t bytes)
         return;
     }
     CHECK(!last || name.sequence == last->name.sequence + 1);
-    if (self->segment_count == self->segment_cap) {
-        self->segment_cap = self->segment_cap ? self->segment_cap * 2 : 8;
-        self->segments = realloc(self->segments, self->segment_cap * sizeof(*self->segments));
-    }
-    CHECK(self->segments);
+    self->segments = array_grow(self->segments, self->segment_count, &self->segment_cap,
+                                sizeof(*self->segments));
     self->segments[self->segment_count++] = (struct log_segment){name, bytes, NULL};
 }
 

@@ -1,5 +1,6 @@
 #include "wal/places.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <stdlib.h>
@@ -54,9 +55,8 @@ static void make_room(struct wal_places *self)
         self->start = 0;
         return;
     }
-    self->cap = self->cap ? self->cap * 2 : 1024;
-    self->places = realloc(self->places, self->cap * sizeof(*self->places));
-    CHECK(self->places);
+    self->places =
+        array_grow(self->places, self->start + self->count, &self->cap, sizeof(*self->places));
 }
 
 err wal_places_put(struct wal_places *self, uint64_t index, uint64_t term, struct wal_place place)
@@ -70,11 +70,7 @@ err wal_places_put(struct wal_places *self, uint64_t index, uint64_t term, struc
     self->places[self->start + self->count++] = place;
     if (self->run_count && self->runs[self->run_count - 1].term == term)
         return OK;
-    if (self->run_count == self->run_cap) {
-        self->run_cap = self->run_cap ? self->run_cap * 2 : 8;
-        self->runs = realloc(self->runs, self->run_cap * sizeof(*self->runs));
-        CHECK(self->runs);
-    }
+    self->runs = array_grow(self->runs, self->run_count, &self->run_cap, sizeof(*self->runs));
     self->runs[self->run_count++] = (struct wal_term_run){index, term};
     return OK;
 }

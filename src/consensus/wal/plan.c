@@ -1,4 +1,5 @@
 #include "wal/plan.h"
+#include "base/array.h"
 #include "base/bug.h"
 
 #include "base/check.h"
@@ -68,11 +69,8 @@ void wal_plan_return(struct wal_plan *self, const struct wal_plan_point *point)
 
 static struct iovec *piece_add(struct wal_plan *self)
 {
-    if (self->piece_count == self->piece_cap) {
-        self->piece_cap = self->piece_cap ? self->piece_cap * 2 : 64;
-        self->pieces = realloc(self->pieces, self->piece_cap * sizeof(*self->pieces));
-        CHECK(self->pieces);
-    }
+    self->pieces =
+        array_grow(self->pieces, self->piece_count, &self->piece_cap, sizeof(*self->pieces));
     return &self->pieces[self->piece_count++];
 }
 

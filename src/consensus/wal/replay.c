@@ -1,4 +1,5 @@
 #include "wal/replay.h"
+#include "base/array.h"
 #include "base/bug.h"
 
 #include "base/check.h"
@@ -159,11 +160,8 @@ static bool snapshot_parse(struct bytes data, struct wal_snapshot *ret_snapshot)
 
 static void snapshot_remember(struct wal_replay *self, const struct wal_snapshot *snapshot)
 {
-    if (self->snapshot_count == self->snapshot_cap) {
-        self->snapshot_cap = self->snapshot_cap ? self->snapshot_cap * 2 : 8;
-        self->snapshots = realloc(self->snapshots, self->snapshot_cap * sizeof(*self->snapshots));
-        CHECK(self->snapshots);
-    }
+    self->snapshots = array_grow(self->snapshots, self->snapshot_count, &self->snapshot_cap,
+                                 sizeof(*self->snapshots));
     struct wal_snapshot_row row = {snapshot->index, snapshot->term, NULL, snapshot->conf_state.len};
     if (row.conf_state_len) {
         row.conf_state = malloc(row.conf_state_len);

@@ -1,5 +1,6 @@
 #include "wal/start.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <sys/param.h>
@@ -66,6 +67,6 @@ const char *wal_refusal_text(enum wal_refusal refusal)
         WAL_REFUSALS(X)
 #undef X
     };
-    CHECK((size_t)refusal < sizeof(texts) / sizeof(texts[0]));
+    CHECK((size_t)refusal < COUNT(texts));
     return texts[refusal];
 }

@@ -1,5 +1,7 @@
 #include "base/crash.h"
 
+#include "base/array.h"
+
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +21,7 @@ static const struct {
     {SIGQUIT, "SIGQUIT"}, {SIGILL, "SIGILL"}, {SIGTRAP, "SIGTRAP"}, {SIGABRT, "SIGABRT"},
     {SIGBUS, "SIGBUS"},   {SIGFPE, "SIGFPE"}, {SIGSEGV, "SIGSEGV"}, {SIGSYS, "SIGSYS"},
 };
-#define SIGNAL_COUNT (sizeof(dumping_signals) / sizeof(dumping_signals[0]))
+#define SIGNAL_COUNT COUNT(dumping_signals)
 
 static bool withholds_core;
 static struct rlimit first_limit;

@@ -1,5 +1,7 @@
 #include "base/duration.h"
 
+#include "base/array.h"
+
 #include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -80,7 +82,7 @@ static err parse_part(const char **text, uint64_t *ret_ns)
     if (digits == 0)
         return ERR_SYNTAX;
     size_t len = strcspn(p, ".0123456789");
-    for (unsigned i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+    for (unsigned i = 0; i < COUNT(units); i++) {
         if (len != strlen(units[i].name) || memcmp(p, units[i].name, len) != 0)
             continue;
         uint64_t ns;

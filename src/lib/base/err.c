@@ -1,5 +1,6 @@
 #include "base/err.h"
 
+#include "base/array.h"
 #include "base/err_system.h"
 
 #include <errno.h>
@@ -77,7 +78,7 @@ err err_from_errno(int number)
 bool err_may_pass(err e)
 {
     static const int of_path[] = {ENOTDIR, EISDIR, ELOOP, ENAMETOOLONG};
-    for (size_t i = 0; i < sizeof(of_path) / sizeof(of_path[0]); i++)
+    for (size_t i = 0; i < COUNT(of_path); i++)
         if (err_is(e, err_from_errno(of_path[i])))
             return false;
     return err_is_system(e) || err_is(e, ERR_DISK_FULL) || err_is(e, ERR_ACCESS) ||

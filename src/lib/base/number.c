@@ -1,5 +1,7 @@
 #include "base/number.h"
 
+#include "base/array.h"
+
 #include <stdckdint.h>
 
 #define NO_DIGIT 36
@@ -99,7 +101,7 @@ bool bool_from_bytes(struct bytes text, bool *ret_value)
 {
     static const char *const yes[] = {"1", "t", "T", "true", "True", "TRUE"};
     static const char *const no[] = {"0", "f", "F", "false", "False", "FALSE"};
-    for (size_t i = 0; i < sizeof(yes) / sizeof(yes[0]); i++) {
+    for (size_t i = 0; i < COUNT(yes); i++) {
         bool is_yes = bytes_equal(text, bytes_str(yes[i]));
         if (is_yes || bytes_equal(text, bytes_str(no[i]))) {
             *ret_value = is_yes;

@@ -1,5 +1,6 @@
 #include "base/pause.h"
 
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/prng.h"
 
@@ -12,7 +13,7 @@
 #define SLEEP_NS_MAX 3000000
 /* Of so many calls one pauses; which row holds for a name is drawn from the seed. */
 static const uint32_t calls_a_pause[] = {16, 64, 256, 1024, UINT32_MAX};
-#define HABITS (sizeof(calls_a_pause) / sizeof(calls_a_pause[0]))
+#define HABITS COUNT(calls_a_pause)
 
 struct pauses {
     struct prng random;

@@ -1,5 +1,6 @@
 #include "credentials/jwt_key.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "wire/pem.h"
 
@@ -209,7 +210,7 @@ static err key_file_parse(struct key_file *self, const struct jwt_method *method
 
 static const struct jwt_method *method_named(struct bytes name)
 {
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++)
+    for (size_t i = 0; i < COUNT(methods); i++)
         if (bytes_equal(name, bytes_str(methods[i].name)))
             return &methods[i];
     return NULL;

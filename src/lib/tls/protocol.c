@@ -1,5 +1,6 @@
 #include "tls/protocol.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "tls/reason.h"
@@ -52,7 +53,7 @@ static const struct {
     {"TLS_RSA_WITH_3DES_EDE_CBC_SHA", 0x000a, SUITE_IGNORED},
     {"TLS_RSA_WITH_RC4_128_SHA", 0x0005, SUITE_IGNORED},
 };
-#define SUITE_COUNT (sizeof(suites) / sizeof(suites[0]))
+#define SUITE_COUNT COUNT(suites)
 
 /* SUITE_COUNT: there is none of that name. */
 static size_t suite_find(const char *name)
@@ -147,7 +148,7 @@ static bool set_groups(SSL_CTX *ctx)
 {
     static const char *const lists[] = {"*X25519MLKEM768:*X25519:P-256:P-384:P-521",
                                         "X25519:P-256:P-384:P-521", "P-256:P-384:P-521"};
-    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+    for (size_t i = 0; i < COUNT(lists); i++) {
         ERR_clear_error();
         if (SSL_CTX_set1_groups_list(ctx, lists[i]))
             return true;

@@ -1,5 +1,6 @@
 #include "tls/system.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "wire/pem.h"
 
@@ -75,7 +76,7 @@ const char *tls_system_bundle(void)
     const char *chosen = secure_getenv("SSL_CERT_FILE");
     if (chosen && chosen[0])
         return chosen;
-    for (size_t i = 0; i < sizeof(bundles) / sizeof(bundles[0]); i++)
+    for (size_t i = 0; i < COUNT(bundles); i++)
         if (access(bundles[i], R_OK) == 0)
             return bundles[i];
     return NULL;

@@ -5,6 +5,7 @@
  * ignored or mapped to new ones. Only the splitting of a word could be shared. */
 #include "config/config_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/secret.h"
 #include "cli/go_flags.h"
@@ -30,7 +31,7 @@ static const char *const ignored_flags[] = {
 
 static bool flag_is_ignored(struct bytes name)
 {
-    for (size_t i = 0; i < sizeof(ignored_flags) / sizeof(ignored_flags[0]); i++)
+    for (size_t i = 0; i < COUNT(ignored_flags); i++)
         if (bytes_equal(name, bytes_str(ignored_flags[i])))
             return true;
     return false;

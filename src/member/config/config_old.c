@@ -2,6 +2,7 @@
  *
  * They are collected while flags, variables or the file are read, and take effect afterwards. So a
  * successor that is set too wins, wherever it stands. */
+#include "base/array.h"
 #include "config/config_internal.h"
 
 struct old_setting;
@@ -137,7 +138,7 @@ static const struct old_setting old_settings[] = {
 #define OTHER(name, is_bool, take) {name, take, is_bool, CONFIG_COUNT},
 #include "config/config_old_table.h"
 };
-#define OLD_COUNT (sizeof(old_settings) / sizeof(old_settings[0]))
+#define OLD_COUNT COUNT(old_settings)
 
 /* ── Collecting and applying ────────────────────────────────────────────────────────────────── */
 

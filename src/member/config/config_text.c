@@ -1,6 +1,8 @@
 /* Values as people's editors, word processors and systems leave them. */
 #include "config/config.h"
 
+#include "base/array.h"
+
 /* ── Remarks ────────────────────────────────────────────────────────────────────────────────── */
 
 static bool ends_word(char c)
@@ -47,7 +49,7 @@ const char *config_text_fault(struct bytes text)
         {"\xef\xbb\xbf", "a byte-order mark stands beside it"},
         {"\xe2\x80\x8b", "a space without a width stands beside it"},
     };
-    for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+    for (size_t i = 0; i < COUNT(faults); i++)
         if (is_at_an_end(text, bytes_str(faults[i].text)))
             return faults[i].why;
     return NULL;

@@ -1,5 +1,6 @@
 #include "config/service_settings.h"
 
+#include "base/array.h"
 #include "config/config_internal.h"
 #include "systemd/environment_file.h"
 
@@ -195,7 +196,7 @@ static unsigned skip_schedulers(const struct service_words *command)
         if (is_program(word, "etcd"))
             return at;
         bool is_scheduler = at && strspn(word, "-0123456789"); /* one of its arguments */
-        for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        for (size_t i = 0; i < COUNT(names); i++)
             is_scheduler |= is_program(word, names[i]);
         if (!is_scheduler)
             break;
@@ -253,7 +254,7 @@ static err take_folders(struct service_settings *self, const struct service_unit
         {"RUNTIME_DIRECTORY=/run/", unit->runtime_folders.items[0]},
         {"CONFIGURATION_DIRECTORY=/etc/", unit->settings_folders.items[0]},
         {"CREDENTIALS_DIRECTORY=", SERVICE_CREDENTIALS}};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT(rows); i++)
         if (rows[i][1])
             TRY(set_variable(&self->variables,
                              arena_printf(arena, "%s%s", rows[i][0], rows[i][1])));

@@ -1,5 +1,6 @@
 #include "datadir/kept_folders.h"
 
+#include "base/array.h"
 #include "datadir/evidence.h"
 #include "datadir/remedy.h"
 #include "io/path.h"
@@ -18,7 +19,7 @@ struct kept_folders kept_folders_find(const char *data_dir, struct arena *arena)
     for (const char *at = io_path_plain(data_dir, arena); *at; at++)
         escaped = arena_printf(arena, "%s%s%c", escaped, strchr("*?[\\", *at) ? "\\" : "", *at);
     glob_t found = {0};
-    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+    for (size_t i = 0; i < COUNT(patterns); i++)
         (void)glob(arena_printf(arena, "%s%s", escaped, patterns[i]),
                    GLOB_ONLYDIR | (i ? GLOB_APPEND : 0), NULL, &found);
     const struct kept_folders self = {ARENA_ARRAY(arena, const char *, found.gl_pathc),

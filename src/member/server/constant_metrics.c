@@ -1,5 +1,6 @@
 #include "server/constant_metrics.h"
 
+#include "base/array.h"
 #include "base/metrics.h"
 
 // clang-format off
@@ -22,6 +23,6 @@ static struct metric idle[] = {
 
 void constant_metrics_register(void)
 {
-    for (size_t i = 0; i < sizeof(idle) / sizeof(idle[0]); i++)
+    for (size_t i = 0; i < COUNT(idle); i++)
         metric_register(&idle[i]);
 }

@@ -1,6 +1,7 @@
 #include "server/isolation.h"
 
 #include "base/arena.h"
+#include "base/array.h"
 #include "base/log.h"
 #include "health/quorum.h"
 #include "replica/view.h"
@@ -26,7 +27,7 @@ static const struct isolation_refusal {
 
 const struct isolation_refusal *isolation_refusal(enum peer_notice_kind kind)
 {
-    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++)
+    for (size_t i = 0; i < COUNT(refusals); i++)
         if (refusals[i].kind == kind)
             return &refusals[i];
     return NULL;

@@ -2,6 +2,7 @@
 
 #include "api/inspect.h"
 #include "api/maintenance.h"
+#include "base/array.h"
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/duration.h"
@@ -83,7 +84,7 @@ static void add_settings(Doctorpb__Chart *self, const struct config *config, con
                    {"max-request-bytes", (int64_t)config->max_request_bytes},
                    {"max-txn-ops", (int64_t)config->max_txn_ops},
                    {"max-learners", config->max_learners}};
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+    for (size_t i = 0; i < COUNT(numbers); i++)
         add_setting(self, arena, numbers[i].flag,
                     arena_printf(arena, "%" PRId64, numbers[i].value));
     const char *retention = retention_text(config, arena);

@@ -2,6 +2,7 @@
 
 #include "api/examine.h"
 #include "api/maintenance.h"
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/etcd_version.h"
@@ -178,7 +179,7 @@ static void collect_network(void)
         char *name = strtok_r(names, " \n", &name_rest);
         char *value = strtok_r(values, " \n", &value_rest);
         while (name && value) {
-            for (size_t i = 0; i < sizeof(columns) / sizeof(columns[0]); i++)
+            for (size_t i = 0; i < COUNT(columns); i++)
                 if (strcmp(name, columns[i].name) == 0)
                     metric_set(columns[i].metric, strtoll(value, NULL, 10));
             name = strtok_r(NULL, " \n", &name_rest);
@@ -285,7 +286,7 @@ static struct alarm_gauge *alarm_gauge_of(const struct alarm *alarm)
         if (alarm_gauges[i]->alarm.member_id == alarm->member_id &&
             alarm_gauges[i]->alarm.type == alarm->type)
             return alarm_gauges[i];
-    if (alarm_gauge_count == sizeof(alarm_gauges) / sizeof(alarm_gauges[0]))
+    if (alarm_gauge_count == COUNT(alarm_gauges))
         return NULL;
     char text[ID_TEXT_MAX], type[ALARM_TEXT_BYTES], *label;
     struct alarm_gauge *gauge = calloc(1, sizeof(*gauge));
@@ -347,7 +348,7 @@ void member_metrics_init(const struct config *config, uint64_t member_id)
                                &fds,      &fd_limit,       &os_fds,        &os_fd_limit,
                                &resident, &virtual_memory, &virtual_limit, &network_received,
                                &cpu,      &started,        &network_sent};
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+    for (size_t i = 0; i < COUNT(others); i++)
         metric_register(others[i]);
     metric_set(&quota, config_quota_bytes(config));
     init_features(config);

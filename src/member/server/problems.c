@@ -1,5 +1,6 @@
 #include "server/problems.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/metrics.h"
 #include "datadir/remedy.h"
@@ -76,7 +77,7 @@ static const struct row {
     {"security-setting", CRITICAL, "guard", "Correct or remove the settings that its log names."},
     {"clock", WARNING, "", "Run chrony or systemd-timesyncd on all hosts."},
 };
-#define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
+#define ROW_COUNT COUNT(rows)
 
 static const struct row *row_of(const char *kind)
 {

@@ -1,5 +1,6 @@
 #include "server/process_exit.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <signal.h>
@@ -67,7 +68,7 @@ void process_ignore_signals(void)
 {
     static const int numbers[] = {SIGPIPE, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM,
                                   SIGPROF, SIGIO,   SIGPWR,  SIGXCPU, SIGXFSZ};
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+    for (size_t i = 0; i < COUNT(numbers); i++)
         (void)signal(numbers[i], SIG_IGN);
     for (int number = SIGRTMIN; number <= SIGRTMAX; number++)
         (void)signal(number, SIG_IGN);

@@ -1,5 +1,6 @@
 #include "systemd/service_unit.h"
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "io/file.h"
@@ -98,7 +99,7 @@ static const char *specifier_value(char letter, struct arena *arena)
         {"E", "/etc"}, {"S", "/var/lib"},          {"L", "/var/log"}, {"C", "/var/cache"},
         {"t", "/run"}, {"d", SERVICE_CREDENTIALS},
     };
-    for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
+    for (size_t i = 0; i < COUNT(fixed); i++)
         if (strchr(fixed[i][0], letter))
             return fixed[i][1];
     if (letter == 'H' || letter == 'l')
@@ -157,7 +158,7 @@ static bool changes_reach(const char *key)
     static const char *const patterns[] = {
         "AmbientCapabilities",  "Bind*Paths",    "*Credential*", "DynamicUser",
         "NetworkNamespacePath", "RootDirectory", "RootImage",    "TemporaryFileSystem"};
-    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+    for (size_t i = 0; i < COUNT(patterns); i++)
         if (fnmatch(patterns[i], key, 0) == 0)
             return true;
     return false;
@@ -195,7 +196,7 @@ static err assign(struct service_unit *self, const char *key, char *value, struc
     };
     if (value[0] && changes_reach(key))
         self->unknown_key = key;
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < COUNT(rows); i++) {
         struct service_words *list = rows[i].list;
         if (strcmp(key, rows[i].key) != 0)
             continue;

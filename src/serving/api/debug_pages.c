@@ -1,6 +1,7 @@
 /* Pages for looking into a running member: its log level and its profiles. */
 #include "api/services.h"
 
+#include "base/array.h"
 #include "base/log.h"
 #include "conns/profile_page.h"
 #include "front/pages.h"
@@ -32,7 +33,7 @@ static const char *present_name(const char *name)
 {
     static const char *const renamed[][2] = {
         {"trace", "debug"}, {"notice", "info"}, {"critical", "panic"}};
-    for (size_t i = 0; i < sizeof(renamed) / sizeof(renamed[0]); i++)
+    for (size_t i = 0; i < COUNT(renamed); i++)
         if (strcasecmp(name, renamed[i][0]) == 0)
             return renamed[i][1];
     return name;

@@ -1,6 +1,7 @@
 /* The pages /version, /metrics and /debug/vars. */
 #include "api/services.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/etcd_version.h"
 #include "base/metrics.h"
@@ -51,7 +52,7 @@ static struct metric pages_refused = PAGES("503");
 static void register_metrics(void)
 {
     struct metric *all[] = {&pages_under_way, &pages_made, &pages_failed, &pages_refused};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < COUNT(all); i++)
         metric_register(all[i]);
 }
 

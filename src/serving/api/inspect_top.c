@@ -1,6 +1,7 @@
 /* Inspect.Top: merges what all fronts have counted (front/top.h), one set of rows in each slice. */
 #include "api/inspect.h"
 
+#include "base/array.h"
 #include "coraclepb.pb-c.h"
 #include "front/top.h"
 #include "wire/binary.h"
@@ -89,7 +90,7 @@ void inspect_top(struct request *request, const ProtobufCMessage *message)
         [CORACLEPB__TOP_REQUEST__BY__METHOD] = TOP_BY_METHOD,
     };
     const Coraclepb__TopRequest *asked = (const void *)message;
-    if ((unsigned)asked->by >= sizeof(tables) / sizeof(tables[0])) {
+    if ((unsigned)asked->by >= COUNT(tables)) {
         request_fail_text(request, GRPC_INVALID_ARGUMENT,
                           BYTES_LIT("by must be CLIENT, PREFIX or METHOD"));
         return;

@@ -1,5 +1,6 @@
 #include "api/kv.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "mvcc/range.h"
 
@@ -191,7 +192,7 @@ static err push_branch(struct stacks *self, request_op *const *ops, size_t count
                                     ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN,
                                     ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT};
     struct heights first = self->top;
-    for (size_t i = 0; i < sizeof(order) / sizeof(order[0]); i++) {
+    for (size_t i = 0; i < COUNT(order); i++) {
         struct heights second = self->top;
         TRY(push_ops_of_kind(self, ops, count, order[i]));
         TRY(check_and_merge(self, first, second));

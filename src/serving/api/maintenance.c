@@ -3,6 +3,7 @@
 #include "api/kv.h"
 #include "api/propose.h"
 #include "api/services.h"
+#include "base/array.h"
 #include "base/etcd_version.h"
 #include "etcdserverpb.pb-c.h"
 #include "wire/encode.h"
@@ -15,7 +16,7 @@
 const char *alarm_text(enum alarm_type type, char out[ALARM_TEXT_BYTES])
 {
     static const char *const names[] = {"NONE", "NOSPACE", "CORRUPT"};
-    if ((unsigned)type < sizeof(names) / sizeof(names[0]))
+    if ((unsigned)type < COUNT(names))
         return names[type];
     (void)snprintf(out, ALARM_TEXT_BYTES, "%d", (int)type);
     return out;

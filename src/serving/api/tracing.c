@@ -1,6 +1,7 @@
 #include "api/tracing.h"
 
 #include "api/kv.h"
+#include "base/array.h"
 #include "wire/txn.h"
 
 static void describe_range(struct span *span, const void *message)
@@ -105,7 +106,7 @@ static const struct {
 struct span *tracing_begin_operation(const struct span *call, const char *method,
                                      const ProtobufCMessage *message)
 {
-    for (size_t i = 0; i < sizeof(operations) / sizeof(operations[0]); i++) {
+    for (size_t i = 0; i < COUNT(operations); i++) {
         if (strcmp(method, operations[i].method) != 0)
             continue;
         struct span *span = span_begin_child(call, operations[i].span);

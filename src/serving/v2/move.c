@@ -1,5 +1,6 @@
 #include "v2/move.h"
 
+#include "base/array.h"
 #include "base/crc.h"
 #include "base/units.h"
 #include "mvcc/range.h"
@@ -181,7 +182,7 @@ static bool has_place(struct mvcc_store *store, struct bytes path)
 static void make_auth_dirs(struct mvcc_store *store)
 {
     static const char *const dirs[] = {V2_TREE_AUTH, V2_TREE_AUTH "/roles", V2_TREE_AUTH "/users"};
-    for (size_t i = 0; i < sizeof(dirs) / sizeof(dirs[0]); i++)
+    for (size_t i = 0; i < COUNT(dirs); i++)
         v2_tree_put(store, &(struct v2_tree_node){.path = bytes_str(dirs[i]), .dir = true});
 }
 

@@ -1,6 +1,7 @@
 /* The parameters of a request of the v2 API: query and form together, the form first. */
 #include "v2/v2_internal.h"
 
+#include "base/array.h"
 #include "base/number.h"
 #include "base/percent.h"
 #include "rpc/http_target.h"
@@ -145,7 +146,7 @@ static struct v2_refusal take_flags(struct arena *arena, const struct form *form
                  {"wait", &params->wait},           {"dir", &params->dir},
                  {"quorum", &params->quorum},       {"stream", &params->stream}};
     struct bytes text;
-    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
+    for (size_t i = 0; i < COUNT(flags); i++)
         if (form_get(form, flags[i].name, &text) && !bool_from_bytes(text, flags[i].flag))
             REFUSE(V2_FIELD, "invalid value for \"%s\"", flags[i].name);
     return (struct v2_refusal){V2_OK, NULL};

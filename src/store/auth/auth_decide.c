@@ -5,6 +5,7 @@
 #include "auth/role_unions.h"
 #include "auth/shared_table.h"
 #include "auth/v2_keys.h"
+#include "base/array.h"
 #include "base/check.h"
 #include "etcdserverpb.pb-c.h"
 #include "lease/lease.h"
@@ -234,7 +235,7 @@ static err decide_contenders(const struct decision *self, ProtobufCBinaryData na
     AUTO(buf_done) struct buf bounds = {0};
     const struct bytes parts[] = {bytes_of_field(name), BYTES_LIT("/"), bytes_of_field(name),
                                   BYTES_LIT("0")};
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+    for (size_t i = 0; i < COUNT(parts); i++)
         TRY(buf_append(&bounds, parts[i]));
     struct bytes begin = bytes_of(bounds.data, name.len + 1);
     return need_span(self, AUTH_READ,

@@ -1,5 +1,7 @@
 #include "state/op_metrics.h"
 
+#include "base/array.h"
+
 #define COUNTER(field, name_, help_) \
     struct metric field = {.name = name_, .help = help_, .kind = METRIC_COUNTER}
 COUNTER(op_ranges, "etcd_mvcc_range_total", "Ranges read by this member.");
@@ -13,7 +15,7 @@ struct metric op_put_bytes = {.name = "etcd_debugging_mvcc_total_put_size_in_byt
 void op_metrics_register(void)
 {
     struct metric *all[] = {&op_ranges, &op_puts, &op_deletes, &op_txns, &op_put_bytes};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < COUNT(all); i++)
         metric_register(all[i]);
 }
 

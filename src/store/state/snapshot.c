@@ -2,6 +2,7 @@
  * kept. This guard lasts longer than a slice if there are very many leases. */
 #include "state/snapshot.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "bolt/writer.h"
 #include "mvcc/dump.h"
@@ -25,7 +26,7 @@ static const enum mvcc_bucket buckets[] = {
     MVCC_BUCKET_CLUSTER,         MVCC_BUCKET_KEY,  MVCC_BUCKET_LEASE,      MVCC_BUCKET_MEMBERS,
     MVCC_BUCKET_MEMBERS_REMOVED, MVCC_BUCKET_META,
 };
-#define BUCKET_COUNT (sizeof(buckets) / sizeof(buckets[0]))
+#define BUCKET_COUNT COUNT(buckets)
 
 enum snapshot_pass { SNAPSHOT_SCAN, SNAPSHOT_MEASURE, SNAPSHOT_READY, SNAPSHOT_READ, SNAPSHOT_END };
 

@@ -1,5 +1,6 @@
 #include "state/snapshot_load.h"
 
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/check.h"
 #include "mvcc/meta_keys.h"
@@ -162,7 +163,7 @@ static const enum mvcc_bucket buckets[] = {
     MVCC_BUCKET_LEASE, MVCC_BUCKET_AUTH_ROLES,      MVCC_BUCKET_AUTH_USERS,
     MVCC_BUCKET_KEY,
 };
-#define BUCKET_COUNT (sizeof(buckets) / sizeof(buckets[0]))
+#define BUCKET_COUNT COUNT(buckets)
 static_assert(BUCKET_COUNT == MVCC_BUCKET_COUNT, "all of them");
 
 void snapshot_load_begin(struct snapshot_load *self, const struct bolt_file *file)

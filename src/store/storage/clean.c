@@ -12,6 +12,7 @@
  *
  * A slice of cleaning ends where its read-ahead does. Beyond it, a sparse segment would be read
  * one page at a time. */
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/err_system.h"
@@ -72,7 +73,7 @@ static void output_discard(struct storage_store *self)
         return;
     /* The next try may use the same name, and marks of this one would count there. */
     static const char *const beside[] = {".row", ".dead"};
-    for (unsigned i = 0; i < sizeof(beside) / sizeof(beside[0]); i++) {
+    for (unsigned i = 0; i < COUNT(beside); i++) {
         char name[SEGMENT_NAME_BYTES];
         segment_name_print(&clean->writer.segment->name, beside[i], name);
         store_file_unlink(self, name);

@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "base/check.h"
 #include "base/err_system.h"
 #include "base/pages.h"
@@ -214,7 +215,7 @@ static void files_unlink(struct storage_store *self, const struct segment *segme
 {
     /* The segment first: rows or dead bits without one are removed when the store is opened. */
     static const char *const suffixes[] = {".seg", ".row", ".dead"};
-    for (unsigned i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++) {
+    for (unsigned i = 0; i < COUNT(suffixes); i++) {
         char name[SEGMENT_NAME_BYTES];
         segment_name_print(&segment->name, suffixes[i], name);
         store_file_unlink(self, name);

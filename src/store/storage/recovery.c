@@ -589,7 +589,7 @@ static err segments_open(struct opening *self)
     TRY(find_last(self, &count, &last));
     store->segments = calloc(count + 64, sizeof(struct segment *));
     CHECK(store->segments != NULL);
-    store->segment_capacity = (unsigned)count + 64;
+    store->segment_capacity = count + 64;
     for (size_t i = 0; i + 1 < count; i++) {
         if (i + SEGMENTS_AHEAD + 1 < count)
             sealed_request(store, &found->chosen[i + SEGMENTS_AHEAD]);

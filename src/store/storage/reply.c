@@ -1,4 +1,5 @@
 /* What the store's thread tells the core: new segments in its next reply, or a fatal error. */
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "storage/storage_internal.h"
@@ -40,11 +41,8 @@ static void list_replace(struct storage_store *self, uint64_t first, uint64_t la
         begin++;
     for (end = begin; end < self->segment_count && self->segments[end]->name.last <= last;)
         end++;
-    if (self->segment_count + 1 > self->segment_capacity) {
-        self->segment_capacity = self->segment_capacity ? self->segment_capacity * 2 : 64;
-        self->segments = realloc(self->segments, self->segment_capacity * sizeof(struct segment *));
-        CHECK(self->segments != NULL);
-    }
+    self->segments = array_grow(self->segments, self->segment_count, &self->segment_capacity,
+                                sizeof(struct segment *));
     memmove(&self->segments[begin + 1], &self->segments[end],
             (self->segment_count - end) * sizeof(struct segment *));
     self->segments[begin] = segment;
@@ -55,12 +53,8 @@ void store_publish(struct storage_store *self, uint64_t first, uint64_t last,
                    struct segment *segment)
 {
     struct store_reply *reply = store_reply(self);
-    if (reply->install_count == reply->install_capacity) {
-        reply->install_capacity = reply->install_capacity ? reply->install_capacity * 2 : 4;
-        reply->installs =
-            realloc(reply->installs, reply->install_capacity * sizeof(reply->installs[0]));
-        CHECK(reply->installs != NULL);
-    }
+    reply->installs = array_grow(reply->installs, reply->install_count, &reply->install_capacity,
+                                 sizeof(*reply->installs));
     reply->installs[reply->install_count++] = (struct store_install){first, last, segment};
     list_replace(self, first, last, segment);
 }

@@ -52,7 +52,7 @@ struct store_reply {
     struct storage_store_reply base;
     struct storage_store_status status;
     unsigned install_count;
-    unsigned install_capacity;
+    size_t install_capacity;
     struct store_install *installs;
 };
 
@@ -175,7 +175,7 @@ struct storage_store {
     /* The log as this thread knows it: ahead of the published table by what is in replies. */
     struct segment **segments;
     unsigned segment_count;
-    unsigned segment_capacity;
+    size_t segment_capacity;
     bool is_open; /* the last of them is written to, by: */
     struct segment_writer writer;
     struct io_bulk open_file;

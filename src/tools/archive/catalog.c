@@ -79,7 +79,7 @@ static void find_spans(struct archive_timeline *self)
 {
     const struct archive_names *const all[] = {&self->bases, &self->changes, &self->gaps};
     const struct archive_name *first = NULL, *last = NULL;
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+    for (size_t i = 0; i < COUNT(all); i++) {
         if (all[i]->count == 0)
             continue;
         const struct archive_name *low = all[i]->items, *high = low + all[i]->count - 1;

@@ -1,5 +1,6 @@
 #include "job/child_process.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/err_system.h"
@@ -81,7 +82,7 @@ int64_t child_process_run(const void *ctx, int64_t (*step)(const void *ctx), int
     static const int awaited[] = {SIGCHLD, SIGHUP, SIGINT, SIGTERM};
     sigset_t signals, before;
     sigemptyset(&signals);
-    for (unsigned i = 0; i < sizeof awaited / sizeof *awaited; i++) {
+    for (unsigned i = 0; i < COUNT(awaited); i++) {
         struct sigaction action;
         if (sigaction(awaited[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN) /* nohup */
             sigaddset(&signals, awaited[i]);

@@ -1,6 +1,7 @@
 /* No reason quotes the arguments or the output, because both may hold secrets. */
 #include "objects/s3_issuer.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <ctype.h>
@@ -44,7 +45,7 @@ static bool is_cluster_login(const char *variable)
 {
     static const char *const logins[] = {
         "ETCDCTL_USER=", "ETCDCTL_PASSWORD=", "ETCDCTL_AUTH_JWT_TOKEN="};
-    for (size_t i = 0; i < sizeof logins / sizeof *logins; i++)
+    for (size_t i = 0; i < COUNT(logins); i++)
         if (bytes_has_prefix(bytes_str(variable), bytes_str(logins[i])))
             return true;
     return false;

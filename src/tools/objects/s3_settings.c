@@ -11,6 +11,7 @@
  *    in quotes and for AWS_DEFAULT_PROFILE. A refusal by the bucket names what was passed over. */
 #include "objects/s3_settings.h"
 
+#include "base/array.h"
 #include "base/url.h"
 #include "objects/objects_internal.h"
 #include "objects/secret_file.h"
@@ -373,7 +374,7 @@ static bool is_local_agent(const char *host_and_port, struct arena *arena)
         return false;
     const char *host = arena_copy_str(arena, name);
     uint8_t address[4];
-    for (size_t i = 0; i < sizeof agents / sizeof *agents; i++)
+    for (size_t i = 0; i < COUNT(agents); i++)
         if (strcasecmp(host, agents[i]) == 0)
             return true;
     return inet_pton(AF_INET, host, address) == 1 && address[0] == IN_LOOPBACKNET;
@@ -407,7 +408,7 @@ static const char *unsupported_key(const struct profile *profile)
     static const char *const keys[] = {"sso_session", "sso_start_url", "login_session"};
     if (profile_get(profile, "role_arn") && !profile_get(profile, "web_identity_token_file"))
         return "role_arn without web_identity_token_file";
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+    for (size_t i = 0; i < COUNT(keys); i++)
         if (profile_get(profile, keys[i]))
             return keys[i];
     return NULL;

@@ -1,5 +1,6 @@
 #include "objects/s3_sign.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/percent.h"
 
@@ -78,7 +79,7 @@ void s3_message_sign(struct s3_message *self, const struct s3_credentials *crede
                            arena_printf(arena, ALGORITHM "\n%s\n%s\n%s", moment, scope,
                                         hash(bytes_str(canonical), arena))};
     struct bytes key = bytes_str(arena_printf(arena, "AWS4%s", credentials->secret));
-    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++)
+    for (size_t i = 0; i < COUNT(steps); i++)
         key = hmac(key, steps[i], arena);
     s3_message_add(self, "authorization",
                    arena_printf(arena,

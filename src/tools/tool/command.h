@@ -3,6 +3,7 @@
  * stderr behind an error. */
 #pragma once
 
+#include "base/array.h"
 #include "cli/flags.h"
 #include "tool/ctl.h"
 
@@ -49,8 +50,6 @@ struct command {
     bool offline; /* asks no server: the environment is not looked at */
     bool hashes;  /* cannot work without the digests of tls/providers.h */
 };
-
-#define COUNT(array) (unsigned)(sizeof(array) / sizeof((array)[0]))
 
 /* etcdctl's. */
 extern const struct command root_command;

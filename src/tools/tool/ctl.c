@@ -1,5 +1,6 @@
 #include "tool/ctl.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/duration.h"
 #include "base/etcd_version.h"
@@ -165,7 +166,7 @@ static unsigned flag_of_name(const char *name, size_t len)
 static bool name_known(const char *name, size_t len)
 {
     static const char *const known[] = {"API", "WATCH_KEY", "WATCH_RANGE_END"};
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+    for (size_t i = 0; i < COUNT(known); i++)
         if (strlen(known[i]) == len && memcmp(known[i], name, len) == 0)
             return true;
     return false;
@@ -221,7 +222,7 @@ int ctl_format_take(struct ctl *self)
         [FORMAT_SIMPLE] = "simple",     [FORMAT_FIELDS] = "fields", [FORMAT_JSON] = "json",
         [FORMAT_PROTOBUF] = "protobuf", [FORMAT_TABLE] = "table",
     };
-    for (unsigned i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+    for (unsigned i = 0; i < COUNT(names); i++)
         if (strcmp(self->options.write_out, names[i]) == 0) {
             self->format = (enum ctl_format)i;
             return CTL_OK;

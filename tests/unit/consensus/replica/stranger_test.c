@@ -8,9 +8,9 @@
  * One seed gives one history, so a second world that plays the same past is a copy. */
 #include "world.h"
 
-#include <stdio.h>
+#include "base/array.h"
 
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#include <stdio.h>
 
 #define HEARTBEAT_MS 1000
 #define FIRST_CALLER 0xa

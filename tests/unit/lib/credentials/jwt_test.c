@@ -1,15 +1,16 @@
 /* JSON Web Tokens: every method, forged and malformed tokens, and mistakes in --auth-token. */
 #include "issuer.h"
 
+#include "base/array.h"
+
 #include <openssl/pem.h>
 #include <setjmp.h>
 #include <stdarg.h>
 
 #include <cmocka.h>
 
-#define CACHE_BYTES  (512 << 10)
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define NO_KEY       BYTES_LIT("")
+#define CACHE_BYTES (512 << 10)
+#define NO_KEY      BYTES_LIT("")
 
 enum { RSA_2048, P256, OTHER_P256, P384, P521, ED25519, KEY_COUNT };
 static struct bytes private_keys[KEY_COUNT], public_keys[KEY_COUNT];

@@ -1,5 +1,6 @@
 /* Seeded crowds meet the rule of admission: memory stays bounded, everybody is served in the end,
  * and a modest client gets past a crowd of larger requests. */
+#include "base/array.h"
 #include "base/prng.h"
 #include "front/admission_rule.h"
 
@@ -9,10 +10,9 @@
 
 #include <cmocka.h>
 
-#define MIB          ((uint64_t)1 << 20)
-#define SEEDS        200
-#define CLIENTS      4000
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define MIB     ((uint64_t)1 << 20)
+#define SEEDS   200
+#define CLIENTS 4000
 
 /* All requests of a crowd have one size, so counting them is enough. */
 struct model_front {

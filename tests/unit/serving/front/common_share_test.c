@@ -1,5 +1,6 @@
 /* Seeded crowds take what each bound allows, in every order: the sum stays within the total, and
  * one kind of load alone gets its whole bound. */
+#include "base/array.h"
 #include "base/prng.h"
 #include "conns/bounds.h"
 
@@ -9,8 +10,7 @@
 
 #include <cmocka.h>
 
-#define MIB          ((uint64_t)1 << 20)
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define MIB ((uint64_t)1 << 20)
 
 static const uint64_t limits[] = {64 * MIB, 128 * MIB, 512 * MIB, 4096 * MIB, 65536 * MIB};
 static struct bounds b;

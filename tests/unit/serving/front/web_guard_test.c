@@ -1,13 +1,13 @@
 /* Every combination of a few origins, hosts and lists gets the verdict that its labels imply. */
 #include "conns/web_guard.h"
 
+#include "base/array.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 #include <cmocka.h>
-
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 static const struct {
     const char *text;
