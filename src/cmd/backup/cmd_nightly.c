@@ -3,6 +3,7 @@
 #include "backup/backup.h"
 #include "backup/settings.h"
 #include "base/check.h"
+#include "base/child.h"
 #include "base/number.h"
 #include "base/time_text.h"
 #include "base/units.h"
@@ -207,7 +208,7 @@ static bool back_up(const struct nightly *self)
 static void begin_findings(struct nightly *self)
 {
     struct arena *arena = &self->ctl->arena;
-    self->findings = child_process_share(sizeof *self->findings);
+    self->findings = child_share(sizeof *self->findings);
     restore_points_init(&self->findings->snapshots, "snapshot",
                         arena_printf(arena, "%s/%s", self->dir, self->host), arena);
     restore_points_init(

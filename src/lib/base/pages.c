@@ -1,12 +1,12 @@
 #include "base/pages.h"
 
 #include "base/check.h"
+#include "base/child.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define GROUP_PAGES  32
@@ -53,6 +53,14 @@ static bool mincore_works(void)
     return mincore((void *)page_start(&state), 1, &state) == 0;
 }
 
+/* The exit status tells nothing if SIGCHLD is ignored. */
+static int probe_in_child(void *works)
+{
+    (void)prctl(PR_SET_DUMPABLE, 0L);
+    *(bool *)works = mincore_works();
+    return 0;
+}
+
 /* systemd's usual filter, @system-service, lacks mincore, and by default kills its caller. */
 void pages_probe(void)
 {
@@ -60,13 +68,10 @@ void pages_probe(void)
         has_mincore = mincore_works();
         return;
     }
-    pid_t child = fork();
-    if (child == 0) {
-        (void)prctl(PR_SET_DUMPABLE, 0L);
-        _exit(mincore_works() ? 0 : 1);
-    }
-    int status;
-    has_mincore = child > 0 && waitpid(child, &status, 0) == child && status == 0;
+    bool *works = child_share(sizeof(*works));
+    pid_t child = child_fork(probe_in_child, works);
+    has_mincore = child > 0 && child_wait(child, CHILD_NO_TIMEOUT, NULL) && *works;
+    (void)munmap(works, sizeof(*works));
 }
 
 bool pages_has_mincore(void)

@@ -1,5 +1,6 @@
 #include "drill/drill.h"
 
+#include "base/child.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "drill/compare.h"
@@ -295,7 +296,7 @@ static void warn_of_past(struct drill *self)
 enum follow_drill_outcome drill_run(struct drill *self)
 {
     if (!self->notes)
-        self->notes = child_process_share(sizeof(*self->notes));
+        self->notes = child_share(sizeof(*self->notes));
     if (self->scope == DRILL_PAST)
         return run_past(self);
     int64_t revision = run_in_scratch(self, step_present);

@@ -1,5 +1,6 @@
 #include "drill/process.h"
 
+#include "base/child.h"
 #include "io/background.h"
 
 #include <errno.h>
@@ -8,11 +9,14 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define EXIT_PAUSE_MS 5
-#define EXIT_PAUSES   400
+#define EXIT_PATIENCE_MS 2000
+
+struct server {
+    struct drill *drill;
+    const int *ends; /* the parent's, and its own */
+};
 
 /* The end of what the drill prints becomes the result's text, because the log is in JSON. */
 static void run_captured(struct drill *drill, struct follow_drill_result *result)
@@ -35,8 +39,12 @@ static void run_captured(struct drill *drill, struct follow_drill_result *result
 
 /* Signals stay blocked until child_process_run takes them, so the scratch folder is always removed.
  */
-[[noreturn]] static void serve(struct drill *drill, int socket)
+static int serve(void *ctx)
 {
+    const struct server *self = ctx;
+    struct drill *drill = self->drill;
+    const int socket = self->ends[1];
+    (void)close(self->ends[0]);
     sigset_t signals;
     sigemptyset(&signals);
     sigaddset(&signals, SIGINT);
@@ -52,7 +60,7 @@ static void run_captured(struct drill *drill, struct follow_drill_result *result
         if (write(socket, &result, sizeof(result)) < 0)
             break;
     }
-    _exit(0);
+    return 0;
 }
 
 int drill_process_start(struct drill_process *self, struct drill *drill)
@@ -61,11 +69,7 @@ int drill_process_start(struct drill_process *self, struct drill *drill)
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
         return ctl_fail(CTL_ERROR, "cannot start the process for drills: %s", strerror(errno));
     (void)fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0) {
-        (void)close(ends[0]);
-        serve(drill, ends[1]);
-    }
+    pid_t pid = child_fork(serve, &(struct server){drill, ends});
     int failure = errno;
     (void)close(ends[1]);
     if (pid < 0) {
@@ -97,6 +101,5 @@ void drill_process_done(struct drill_process *self)
         return;
     (void)kill(self->pid, SIGTERM);
     (void)close(self->socket);
-    for (unsigned i = 0; i < EXIT_PAUSES && waitpid(self->pid, NULL, WNOHANG) == 0; i++)
-        (void)poll(NULL, 0, EXIT_PAUSE_MS);
+    (void)child_wait(self->pid, EXIT_PATIENCE_MS, NULL);
 }

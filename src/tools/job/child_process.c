@@ -1,9 +1,8 @@
 #include "job/child_process.h"
 
 #include "base/array.h"
-#include "base/check.h"
+#include "base/child.h"
 #include "base/clock.h"
-#include "base/err_system.h"
 #include "job/job.h"
 
 #include <errno.h>
@@ -55,28 +54,30 @@ void child_process_abandon(int64_t result)
     _exit(0);
 }
 
-/* The alarm ends the child if somebody has killed its parent. */
-static void run_child(const void *ctx, int64_t (*step)(const void *ctx), int64_t limit_s,
-                      int64_t *result)
-{
-    child_result = result;
-    alarm(limit_s < INT_MAX ? (unsigned)limit_s + 2 * GRACE_S : 0);
-    if (freopen("/dev/null", "r", stdin))
-        *result = step(ctx);
-    fflush(stdout);
-    _exit(0);
-}
+struct step {
+    const void *ctx;
+    int64_t (*run)(const void *ctx);
+    int64_t limit_s;
+    const sigset_t *blocked;
+    int64_t *result;
+};
 
-void *child_process_share(size_t bytes)
+/* The alarm ends the child if somebody has killed its parent. */
+static int run_child(void *ctx)
 {
-    void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    err_exit_if(memory == MAP_FAILED ? errno : 0, "map memory");
-    return memory;
+    const struct step *step = ctx;
+    sigprocmask(SIG_UNBLOCK, step->blocked, NULL);
+    child_result = step->result;
+    alarm(step->limit_s < INT_MAX ? (unsigned)step->limit_s + 2 * GRACE_S : 0);
+    if (freopen("/dev/null", "r", stdin))
+        *step->result = step->run(step->ctx);
+    fflush(stdout);
+    return 0;
 }
 
 int64_t child_process_run(const void *ctx, int64_t (*step)(const void *ctx), int64_t limit_s)
 {
-    int64_t *shared = child_process_share(sizeof *shared);
+    int64_t *shared = child_share(sizeof *shared);
     *shared = -1;
     signal(SIGCHLD, SIG_DFL);
     static const int awaited[] = {SIGCHLD, SIGHUP, SIGINT, SIGTERM};
@@ -88,11 +89,7 @@ int64_t child_process_run(const void *ctx, int64_t (*step)(const void *ctx), int
             sigaddset(&signals, awaited[i]);
     }
     sigprocmask(SIG_BLOCK, &signals, &before);
-    pid_t child = fork();
-    if (child == 0) {
-        sigprocmask(SIG_UNBLOCK, &signals, NULL);
-        run_child(ctx, step, limit_s, shared);
-    }
+    pid_t child = child_fork(run_child, &(struct step){ctx, step, limit_s, &signals, shared});
     if (child > 0)
         supervise(child, &signals, limit_s);
     else

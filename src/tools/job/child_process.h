@@ -3,14 +3,11 @@
  */
 #pragma once
 
-#include <stddef.h>
 #include <stdint.h>
 
 #define CHILD_LACKS_SPACE (-2) /* a result: on the disk or in memory */
 
 /* Returns the step's result, or -1 if the step did not finish. */
 int64_t child_process_run(const void *ctx, int64_t (*step)(const void *ctx), int64_t limit_s);
-/* Zeroed memory in which steps can leave more than their result. munmap frees it. */
-void *child_process_share(size_t bytes);
 /* Exits the step with that result, from any of its threads. */
 [[noreturn]] void child_process_abandon(int64_t result);

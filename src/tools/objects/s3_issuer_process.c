@@ -3,13 +3,12 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "base/child.h"
 
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -64,29 +63,6 @@ static char **child_environment(struct arena *arena)
     return variables;
 }
 
-/* The child leads a process group, so that a timeout also ends what a script has started. It gets
- * none of libcurl's sockets, which lack O_CLOEXEC. Returns an errno. */
-static int spawn(char **words, char **variables, int output, pid_t *ret_child)
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none, all;
-    sigemptyset(&none);
-    sigfillset(&all);
-    CHECK(posix_spawn_file_actions_init(&files) == 0 && posix_spawnattr_init(&attributes) == 0);
-    CHECK(posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO) == 0);
-    CHECK(posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0) == 0);
-    CHECK(posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1) == 0);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &all);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK |
-                                              POSIX_SPAWN_SETSIGDEF);
-    int failure = posix_spawnp(ret_child, words[0], &files, &attributes, words, variables);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
-    return failure;
-}
-
 static err judge_status(struct s3_issue *self, int status)
 {
     if (WIFSIGNALED(status))
@@ -109,8 +85,7 @@ static err collect(struct s3_issue *self, pid_t child, int pipe_end)
     CHECK(fcntl(pipe_end, F_SETFL, O_NONBLOCK) == 0);
     while (len < S3_ISSUED_BYTES_MAX && !s3_issue_must_end(self)) {
         int status = 0;
-        poll(NULL, 0, POLL_MS);
-        bool has_exited = waitpid(child, &status, WNOHANG) != 0;
+        bool has_exited = child_wait(child, POLL_MS, &status);
         for (ssize_t got; (got = read(pipe_end, output + len, S3_ISSUED_BYTES_MAX - len)) > 0;)
             len += (size_t)got;
         if (has_exited) {
@@ -120,8 +95,7 @@ static err collect(struct s3_issue *self, pid_t child, int pipe_end)
     }
     /* A child of another user, such as one of sudo, cannot be killed and so is not awaited. */
     if (kill(-child, SIGKILL) == 0)
-        while (waitpid(child, NULL, 0) < 0 && errno == EINTR) {
-        }
+        (void)child_wait(child, CHILD_NO_TIMEOUT, NULL);
     return s3_issue_fail(self, ERR_ACCESS,
                          len < S3_ISSUED_BYTES_MAX ? "no answer in time"
                                                    : "its output is too long");
@@ -161,7 +135,11 @@ err s3_issue_by_process(struct s3_issue *self, const char *command)
     if (pipe2(ends, O_CLOEXEC) != 0)
         return s3_issue_fail(self, ERR_UNREACHABLE, strerror(errno));
     pid_t child;
-    int failure = spawn(words, child_environment(self->arena), ends[1], &child);
+    /* Isolated, so that a timeout also ends what a script has started, and because libcurl's
+     * sockets lack O_CLOEXEC. */
+    int failure = child_spawn(&(struct child_program){words, child_environment(self->arena),
+                                                      ends[1], .is_isolated = true},
+                              &child);
     close(ends[1]);
     err result = failure ? s3_issue_fail(self, ERR_ACCESS,
                                          arena_printf(self->arena, "cannot run %s: %s", words[0],

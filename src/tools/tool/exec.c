@@ -1,11 +1,9 @@
 #include "tool/exec.h"
 
-#include "base/check.h"
+#include "base/child.h"
 #include "base/crash.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <spawn.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -28,16 +26,12 @@ static char **environment(struct strings extra, struct arena *arena)
 err exec_start(struct strings words, struct strings extra, struct arena *arena, pid_t *ret_pid,
                const char **ret_why)
 {
-    posix_spawn_file_actions_t actions;
     char **argv = ARENA_ARRAY(arena, char *, words.count + 1);
     for (unsigned i = 0; i < words.count; i++)
         argv[i] = arena_copy_str(arena, bytes_str(words.items[i]));
-    CHECK(posix_spawn_file_actions_init(&actions) == 0);
-    CHECK(posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0) == 0);
     crash_lend_limit(true);
-    int failed = posix_spawnp(ret_pid, argv[0], &actions, NULL, argv, environment(extra, arena));
+    int failed = child_spawn(&(struct child_program){argv, environment(extra, arena)}, ret_pid);
     crash_lend_limit(false);
-    (void)posix_spawn_file_actions_destroy(&actions);
     if (failed == 0)
         return OK;
     if (failed == ENOENT && !strchr(argv[0], '/')) {
@@ -56,8 +50,7 @@ err exec_start(struct strings words, struct strings extra, struct arena *arena, 
 int exec_wait(pid_t pid)
 {
     int status = 0;
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
+    (void)child_wait(pid, CHILD_NO_TIMEOUT, &status);
     return status;
 }
 
