@@ -2,6 +2,7 @@
 
 #include "backup/settings_file.h"
 #include "base/check.h"
+#include "io/text_file.h"
 #include "tool/command.h"
 
 #include <ctype.h>
@@ -11,7 +12,6 @@
 
 #define INSTALLED_FILE SETTINGS_DIR "/etcd/backup.conf"
 #define STATE_DIR      "/var/lib/etcd-backup"
-#define FILE_BYTES_MAX (256 << 10)
 
 /* Variables that stand for a flag, in every command that has the flag. */
 static const struct {
@@ -61,22 +61,15 @@ static void pair_password_with_user(void)
         CHECK(setenv("ETCDCTL_PASSWORD", "", false) == 0);
 }
 
-/* With stdio, because the file may be /dev/null or a pipe. */
 static int load_file(const char *path, struct arena *arena)
 {
     pair_token_with_key();
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return job_say(BACKUP_EXIT_WRONG_SETTING, "cannot read %s", path);
-    uint8_t *text = arena_alloc_bytes(arena, FILE_BYTES_MAX);
-    size_t len = fread(text, 1, FILE_BYTES_MAX, file);
-    bool is_whole = feof(file);
-    fclose(file);
-    if (!is_whole)
+    struct bytes text;
+    if (io_text_read(path, arena, &text).code)
         return job_say(BACKUP_EXIT_WRONG_SETTING, "cannot read %s", path);
     const struct setting *last;
     const char *reason;
-    if (!err_ok(settings_file_parse(bytes_of(text, len), arena, &last, &reason)))
+    if (!err_ok(settings_file_parse(text, arena, &last, &reason)))
         return job_say(BACKUP_EXIT_WRONG_SETTING, "%s%s", path, reason);
     for (const struct setting *setting = last; setting; setting = setting->earlier) {
         if (!is_known(setting->name)) /* the name may be a password that ends with "=" */

@@ -3,7 +3,7 @@ io_deps = [base_dep, uv_dep, crypto_dep]
 io_src = files('address.c', 'background.c', 'bulk.c', 'child_output.c', 'dial.c', 'dir.c', 'disk.c', 'file.c',
   'listener.c', 'lookup.c', 'loop.c', 'marker.c', 'pace.c', 'path.c',
   'read_only.c', 'replace.c', 'resources.c', 'route.c', 'reverse.c', 'scrub.c',
-  'socket.c', 'splice.c', 'standard_files.c', 'thread.c', 'worker.c')
+  'socket.c', 'splice.c', 'standard_files.c', 'text_file.c', 'thread.c', 'worker.c')
 if io_src.length() > 0
   io_lib = static_library('io', io_src, dependencies: io_deps + [io_inc],
     c_args: static ? '-DCORACLE_STATIC' : [])

@@ -1,20 +1,18 @@
 #include "wire/pem.h"
 
 #include "base/check.h"
+#include "base/utf8.h"
 #include "wire/base64.h"
 
 #include <stdlib.h>
 
-#define BEGIN           BYTES_LIT("-----BEGIN ")
-#define END             BYTES_LIT("-----END ")
-#define DASHES          BYTES_LIT("-----")
-#define BYTE_ORDER_MARK BYTES_LIT("\xef\xbb\xbf")
+#define BEGIN  BYTES_LIT("-----BEGIN ")
+#define END    BYTES_LIT("-----END ")
+#define DASHES BYTES_LIT("-----")
 
 void pem_reader_init(struct pem_reader *self, struct bytes text)
 {
-    if (bytes_has_prefix(text, BYTE_ORDER_MARK))
-        text = bytes_skip(text, BYTE_ORDER_MARK.len);
-    *self = (struct pem_reader){.rest = text};
+    *self = (struct pem_reader){.rest = utf8_skip_mark(text)};
 }
 
 static void room_clear(struct pem_reader *self)

@@ -13,6 +13,7 @@
 
 #include "base/number.h"
 #include "io/address.h"
+#include "io/text_file.h"
 #include "tls/protocol.h"
 
 #include <errno.h>
@@ -22,10 +23,9 @@
 #include <strings.h>
 #include <yaml.h>
 
-#define FILE_BYTES_MAX (1 << 20)
-#define DEPTH_MAX      8
+#define DEPTH_MAX 8
 /* Limits the bytes of keys and values visited. An alias counts each time it is followed. */
-#define SEEN_BYTES_MAX  (4 * FILE_BYTES_MAX)
+#define SEEN_BYTES_MAX  (4 * IO_TEXT_BYTES_MAX)
 #define SEEN_BYTES_EACH 100
 
 /* A key that is not in the table. It is looked at last, when the table's keys are known. */
@@ -577,23 +577,14 @@ static err read_document(struct reader *self, yaml_parser_t *parser)
 static err read_all(struct config *config, const char *path, struct bytes *ret_text,
                     const char **ret_reason)
 {
-    FILE *file = fopen(path, "re");
-    if (!file) {
+    err e = io_text_read(path, &config->arena, ret_text);
+    if (err_is(e, ERR_IO) || err_is(e, ERR_LIMIT))
+        *ret_reason = arena_printf(&config->arena, "read %s: %s", path,
+                                   err_is(e, ERR_IO) ? "input/output error" : "longer than 1 MiB");
+    else if (e.code)
         *ret_reason = arena_printf(&config->arena, "open %s: %s", path,
                                    errno == ENOENT ? "no such file or directory" : strerror(errno));
-        return ERR_NOT_FOUND;
-    }
-    uint8_t *text = arena_alloc_bytes(&config->arena, FILE_BYTES_MAX + 1);
-    size_t len = fread(text, 1, FILE_BYTES_MAX + 1, file);
-    bool bad = ferror(file);
-    (void)fclose(file);
-    if (bad || len > FILE_BYTES_MAX) {
-        *ret_reason = arena_printf(&config->arena, "read %s: %s", path,
-                                   bad ? "input/output error" : "longer than 1 MiB");
-        return ERR_LIMIT;
-    }
-    *ret_text = bytes_of(text, len);
-    return OK;
+    return e;
 }
 
 err config_read_file(struct config *self, const char *path, enum config_outcome *ret_outcome,

@@ -1,6 +1,7 @@
 #include "config/service_checks.h"
 
 #include "config/config_internal.h"
+#include "io/text_file.h"
 #include "systemd/environment_file.h"
 
 #include <dirent.h>
@@ -27,7 +28,7 @@ static struct settings_file settings_read(struct arena *arena)
 {
     struct settings_file self = {.arena = arena, .path = getenv("CORACLE_SERVICE_SETTINGS")};
     struct bytes text;
-    if (!self.path || environment_file_read(self.path, arena, &text).code)
+    if (!self.path || io_text_read_raw(self.path, arena, &text).code)
         return self;
     self.rest = environment_file_parse(text, ENVIRONMENT_SYSTEMD, arena);
     self.is_utf16 = !environment_file_is_text(text);

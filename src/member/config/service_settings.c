@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "config/config_internal.h"
+#include "io/text_file.h"
 #include "systemd/environment_file.h"
 
 #include <fnmatch.h>
@@ -80,7 +81,7 @@ static const char *fault_of(const struct environment_line *line, const char *pat
 static err take_file(struct service_settings *self, const char *path, struct arena *arena)
 {
     struct bytes text;
-    TRY(environment_file_read(path, arena, &text));
+    TRY(io_text_read_raw(path, arena, &text));
     if (!self->source)
         self->source = path;
     if (!self->fault && !environment_file_is_text(text))
@@ -207,8 +208,7 @@ static unsigned skip_schedulers(const struct service_words *command)
 static bool is_script(const char *path, struct arena *arena)
 {
     struct bytes text;
-    return err_ok(environment_file_read(path, arena, &text)) &&
-           bytes_has_prefix(text, BYTES_LIT("#!"));
+    return err_ok(io_text_read_raw(path, arena, &text)) && bytes_has_prefix(text, BYTES_LIT("#!"));
 }
 
 static err take_command(struct service_settings *self, const struct service_unit *unit,

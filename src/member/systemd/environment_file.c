@@ -1,12 +1,7 @@
 #include "systemd/environment_file.h"
 
-#include "base/buf.h"
-
 #include <ctype.h>
-#include <errno.h>
-#include <stdio.h>
 
-#define FILE_BYTES_MAX     ((size_t)1 << 20)
 #define BLANKS             " \t"
 #define LINE_ENDS          "\r\n"
 #define SETTING_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
@@ -145,9 +140,6 @@ static void take_line(struct parser *self, struct environment_line *line)
 const struct environment_line *
 environment_file_parse(struct bytes text, enum environment_syntax syntax, struct arena *arena)
 {
-    const struct bytes byte_order_mark = BYTES_LIT("\xef\xbb\xbf");
-    if (syntax == ENVIRONMENT_LENIENT && bytes_has_prefix(text, byte_order_mark))
-        text = bytes_skip(text, byte_order_mark.len);
     /* Each NUL takes the place of an "=" or of a line's end, except the last one. */
     struct parser parser = {.from = arena_copy_str(arena, text),
                             .to = arena_alloc(arena, text.len + 1),
@@ -171,21 +163,6 @@ environment_file_parse(struct bytes text, enum environment_syntax syntax, struct
         *link = line;
         link = &line->next;
     }
-}
-
-err environment_file_read(const char *path, struct arena *arena, struct bytes *ret_text)
-{
-    struct buf AUTO(buf_done) text = {0};
-    TRY(buf_reserve(&text, FILE_BYTES_MAX));
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return err_from_errno(errno);
-    text.len = fread(text.data, 1, FILE_BYTES_MAX, file);
-    err e = ferror(file) ? ERR_IO : text.len == FILE_BYTES_MAX ? ERR_LIMIT : OK;
-    (void)fclose(file);
-    if (err_ok(e))
-        *ret_text = arena_copy(arena, buf_bytes(&text));
-    return e;
 }
 
 bool environment_file_is_text(struct bytes text)

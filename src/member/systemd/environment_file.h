@@ -5,11 +5,10 @@
 #pragma once
 
 #include "base/arena.h"
-#include "base/err.h"
 
 enum environment_syntax {
     ENVIRONMENT_SYSTEMD,
-    /* For backup.conf, which systemd never reads. It also allows a byte-order mark and `export`,
+    /* For backup.conf, which systemd never reads. It also allows `export`,
      * and a backslash continues a line anywhere, also before CR LF. */
     ENVIRONMENT_LENIENT,
 };
@@ -25,9 +24,6 @@ struct environment_line {
     bool may_be_comment; /* systemd before 254 continues a comment that ends with a backslash */
 };
 
-/* Reads a file of settings, which may be a pipe.
- * Fails: errors of files; ERR_LIMIT if it has 1 MiB or more. */
-err environment_file_read(const char *path, struct arena *arena, struct bytes *ret_text);
 /* False if the text holds a NUL, as UTF-16 does. systemd refuses such a file. */
 bool environment_file_is_text(struct bytes text);
 /* The first line, or NULL. */

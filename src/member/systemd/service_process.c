@@ -1,6 +1,7 @@
 #include "systemd/service_process.h"
 
 #include "base/number.h"
+#include "io/text_file.h"
 #include "systemd/environment_file.h"
 
 #include <errno.h>
@@ -21,7 +22,7 @@
 static struct bytes file_of(const char *folder, const char *name, struct arena *arena)
 {
     struct bytes text;
-    err e = environment_file_read(arena_printf(arena, "%s/%s", folder, name), arena, &text);
+    err e = io_text_read_raw(arena_printf(arena, "%s/%s", folder, name), arena, &text);
     return e.code ? BYTES_LIT("") : text;
 }
 

@@ -4,6 +4,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "io/file.h"
+#include "io/text_file.h"
 #include "systemd/environment_file.h"
 
 #include <ctype.h>
@@ -86,7 +87,7 @@ static const char *machine_id(struct arena *arena)
 {
     enum { DIGITS = 32 };
     struct bytes text;
-    if (environment_file_read("/etc/machine-id", arena, &text).code || text.len < DIGITS)
+    if (io_text_read("/etc/machine-id", arena, &text).code || text.len < DIGITS)
         return NULL;
     return arena_copy_str(arena, bytes_of(text.data, DIGITS));
 }
@@ -216,9 +217,6 @@ static err assign(struct service_unit *self, const char *key, char *value, struc
 
 err service_unit_parse(struct service_unit *self, struct bytes text, struct arena *arena)
 {
-    const struct bytes byte_order_mark = BYTES_LIT("\xef\xbb\xbf");
-    if (bytes_has_prefix(text, byte_order_mark))
-        text = bytes_skip(text, byte_order_mark.len);
     bool is_in_service = false;
     for (char *rest = arena_copy_str(arena, text); rest;) {
         char *value = take_line(&rest), *key = strsep(&value, "=");
@@ -273,7 +271,7 @@ static err find_drop_ins(struct service_words *paths, const char *folder, struct
 static err apply_file(struct service_unit *self, const char *path, struct arena *arena)
 {
     struct bytes text;
-    TRY(environment_file_read(path, arena, &text));
+    TRY(io_text_read(path, arena, &text));
     return text.len ? service_unit_parse(self, text, arena) : ERR_NOT_FOUND;
 }
 

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/number.h"
 #include "base/units.h"
+#include "io/text_file.h"
 #include "systemd/environment_file.h"
 #include "tls/files.h"
 
@@ -116,10 +117,10 @@ struct host_backups backups_look(const char *settings_path, const char *secrets_
                                  struct arena *arena)
 {
     struct bytes text = BYTES_NONE, secrets = BYTES_NONE;
-    err e = environment_file_read(settings_path, arena, &text);
+    err e = io_text_read(settings_path, arena, &text);
     if (e.code && !err_is(e, ERR_NOT_FOUND))
         return (struct host_backups){.folder = settings_path, .is_unreadable = true};
-    e = environment_file_read(secrets_path, arena, &secrets);
+    e = io_text_read(secrets_path, arena, &secrets);
     bool knows_secrets = err_ok(e) || err_is(e, ERR_NOT_FOUND);
     const struct environment_line *variables =
         join_lines(environment_file_parse(text, ENVIRONMENT_LENIENT, arena),

@@ -1,6 +1,7 @@
 #include "objects/keyring.h"
 
 #include "base/check.h"
+#include "io/text_file.h"
 #include "objects/secret_file.h"
 
 #include <sodium.h>
@@ -71,7 +72,7 @@ err keyring_load(struct keyring *self, const char *path)
     AUTO(secret_arena_done) struct arena arena;
     struct bytes text;
     arena_init(&arena, 0);
-    err result = secret_file_read(path, &arena, &text);
+    err result = io_text_read(path, &arena, &text);
     if (err_ok(result))
         return keyring_parse(self, path, text);
     /* The variable may hold the key itself. */

@@ -3,6 +3,7 @@
 #include "objects/s3_issuer.h"
 
 #include "base/check.h"
+#include "io/text_file.h"
 #include "objects/s3_sign.h"
 #include "objects/s3_xml.h"
 #include "objects/secret_file.h"
@@ -66,7 +67,7 @@ static err ask(struct s3_issue *self, const char *url, const char *ca_bundle, co
 static err read_token(struct s3_issue *self, const char *path, struct bytes *ret_token)
 {
     struct bytes text;
-    err result = secret_file_read(path, self->arena, &text);
+    err result = io_text_read(path, self->arena, &text);
     if (!err_ok(result)) /* the variable may hold the token itself */
         return s3_issue_fail(
             self, ERR_ACCESS,

@@ -13,6 +13,7 @@
 
 #include "base/array.h"
 #include "base/url.h"
+#include "io/text_file.h"
 #include "objects/objects_internal.h"
 #include "objects/secret_file.h"
 #include "objects/transport.h"
@@ -127,7 +128,7 @@ static err read_file(const char *path_variable, const char *name, struct arena *
     if (!named && !home)
         return OK;
     const char *path = named ? named : arena_printf(arena, "%s/.aws/%s", home, name);
-    err result = secret_file_read(path, arena, ret_text);
+    err result = io_text_read(path, arena, ret_text);
     if (err_ok(result) || err_is(result, ERR_NOT_FOUND) || (!named && err_is(result, ERR_ACCESS)))
         return OK;
     return refuse(arena_printf(arena, "cannot read %s: %s", path, err_text(result)), ret_reason);
@@ -418,7 +419,7 @@ static bool has_boto_key(struct arena *arena)
 {
     const char *path = variable("BOTO_CONFIG");
     struct bytes file;
-    return path && err_ok(secret_file_read(path, arena, &file)) &&
+    return path && err_ok(io_text_read(path, arena, &file)) &&
            s3_profile_value(file, "Credentials", "aws_access_key_id", arena);
 }
 

@@ -1,30 +1,6 @@
 #include "objects/secret_file.h"
 
-#include "io/file.h"
-
 #include <ctype.h>
-
-#define FILE_BYTES_MAX  (1 << 20)
-#define BYTE_ORDER_MARK BYTES_LIT("\xef\xbb\xbf")
-
-err secret_file_read(const char *path, struct arena *arena, struct bytes *ret_text)
-{
-    int file;
-    TRY(io_open(&io_fs_real, IO_CWD, path, IO_READ | IO_FOLLOW, 0, &file));
-    struct io_stat status;
-    err result = io_stat(&io_fs_real, file, &status);
-    if (err_ok(result) && status.size_bytes > FILE_BYTES_MAX)
-        result = ERR_LIMIT;
-    if (err_ok(result)) {
-        uint8_t *text = arena_alloc_bytes(arena, status.size_bytes + 1);
-        ret_text->data = text;
-        result = io_read(&io_fs_real, file, text, status.size_bytes, 0, &ret_text->len);
-    }
-    if (err_ok(result) && bytes_has_prefix(*ret_text, BYTE_ORDER_MARK))
-        *ret_text = bytes_skip(*ret_text, BYTE_ORDER_MARK.len);
-    io_close(&io_fs_real, file);
-    return result;
-}
 
 struct bytes secret_file_trim(struct bytes text)
 {

@@ -2,11 +2,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "base/err.h"
 
-/* Follows links, and drops UTF-8's byte order mark.
- * Fails: as io_open and io_read; ERR_LIMIT above 1 MiB. */
-err secret_file_read(const char *path, struct arena *arena, struct bytes *ret_text);
 /* Without the white space at its ends. */
 struct bytes secret_file_trim(struct bytes text);
 /* Takes the text before a separator, and the separator if there is one. */

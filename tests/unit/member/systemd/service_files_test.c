@@ -51,10 +51,9 @@ static void the_last_assignment_counts(void **state)
 
 static void backup_settings_allow_more(void **state)
 {
-    assert_string_equal(variables_of("\xef\xbb\xbf"
-                                     "export A=a,\\\r\nb\r\nB=\\\n 'c\\\nd'\nC=e\\",
-                                     ENVIRONMENT_LENIENT),
-                        "[A=a,b][B=cd][C=e\\]");
+    assert_string_equal(
+        variables_of("export A=a,\\\r\nb\r\nB=\\\n 'c\\\nd'\nC=e\\", ENVIRONMENT_LENIENT),
+        "[A=a,b][B=cd][C=e\\]");
     assert_string_equal(variables_of("A=a\\ \\\n\nB=b\\\\\nC=c", ENVIRONMENT_LENIENT),
                         "[A=a\\][B=b\\][C=c]");
 }
