@@ -12,74 +12,39 @@
 
 /* ── The settings file ──────────────────────────────────────────────────────────────────────── */
 
-struct settings_file {
-    struct arena *arena;
-    const char *path;
-    const struct environment_line *rest;
-    bool is_utf16;
-    /* Of the line that next_setting found. */
-    unsigned line;
-    const char *name;
-    bool is_dropped; /* by systemd, because it is not of the form NAME=value */
-};
-
-/* A file that only root may read has no lines for us. */
-static struct settings_file settings_read(struct arena *arena)
+/* Empty if there is none, or if only root may read it. */
+static struct bytes settings_read(struct arena *arena, const char **ret_path)
 {
-    struct settings_file self = {.arena = arena, .path = getenv("CORACLE_SERVICE_SETTINGS")};
     struct bytes text;
-    if (!self.path || io_text_read_raw(self.path, arena, &text).code)
-        return self;
-    self.rest = environment_file_parse(text, ENVIRONMENT_SYSTEMD, arena);
-    self.is_utf16 = !environment_file_is_text(text);
-    return self;
-}
-
-static bool next_setting(struct settings_file *self)
-{
-    while (self->rest) {
-        const struct environment_line *line = self->rest;
-        self->rest = line->next;
-        self->name = environment_line_setting(line, self->arena);
-        if (!self->name)
-            continue;
-        self->line = line->number;
-        self->is_dropped = line->is_dropped || strcmp(self->name, line->name) != 0;
-        return true;
-    }
-    return false;
+    *ret_path = getenv("CORACLE_SERVICE_SETTINGS");
+    return *ret_path && err_ok(io_text_read_raw(*ret_path, arena, &text)) ? text : BYTES_LIT("");
 }
 
 /* NULL: there is none. */
 static const char *find_dropped_line(struct arena *arena)
 {
-    struct settings_file file = settings_read(arena);
-    if (file.is_utf16)
-        return arena_printf(
-            arena, "%s, line 1: systemd cannot read this file; save it as UTF-8, not as UTF-16",
-            file.path);
-    while (next_setting(&file))
-        if (file.is_dropped)
-            return arena_printf(arena,
-                                "%s, line %u: systemd ignores this line; it must begin with %s= "
-                                "and nothing else (no export, byte-order mark or no-break space)",
-                                file.path, file.line, file.name);
-    return NULL;
+    const char *path;
+    struct bytes text = settings_read(arena, &path);
+    return environment_file_fault(path, text, arena);
 }
 
 const char *service_locate_reason(struct config *config, const char *reason)
 {
-    struct settings_file file = settings_read(&config->arena);
-    unsigned line = 0;
-    while (next_setting(&file)) {
-        const char *named = strstr(reason, file.name);
-        if (named && !file.is_dropped && strspn(named, NAME_CHARACTERS) == strlen(file.name))
-            line = file.line;
+    struct arena *arena = &config->arena;
+    const char *path;
+    const struct environment_line *line =
+        environment_file_parse(settings_read(arena, &path), ENVIRONMENT_SYSTEMD, arena);
+    unsigned number = 0;
+    for (; line; line = line->next) {
+        bool is_setting = !line->is_dropped && strncmp(line->name, "ETCD_", strlen("ETCD_")) == 0;
+        const char *named = is_setting ? strstr(reason, line->name) : NULL;
+        if (named && strspn(named, NAME_CHARACTERS) == strlen(line->name))
+            number = line->number;
     }
-    if (line)
-        return arena_printf(&config->arena, "%s, line %u: %s", file.path, line, reason);
-    const char *dropped = find_dropped_line(&config->arena);
-    return dropped ? arena_printf(&config->arena, "%s; %s", reason, dropped) : reason;
+    if (number)
+        return arena_printf(arena, "%s, line %u: %s", path, number, reason);
+    const char *dropped = find_dropped_line(arena);
+    return dropped ? arena_printf(arena, "%s; %s", reason, dropped) : reason;
 }
 
 /* ── Data in the usual places ───────────────────────────────────────────────────────────────── */

@@ -63,17 +63,15 @@ static void unset_variable(struct service_words *variables, const char *what)
 
 /* ── Files of variables ─────────────────────────────────────────────────────────────────────── */
 
-/* What systemd would drop, or the server refuse. NULL: nothing. */
+/* What the server would refuse. NULL: nothing. */
 static const char *fault_of(const struct environment_line *line, const char *path,
                             struct arena *arena)
 {
     const char *name = environment_line_setting(line, arena);
-    if (!name || !line->value)
+    if (!name || line->is_dropped)
         return NULL;
     const char *why = config_text_fault(bytes_str(line->value));
-    if (strcmp(name, line->name) != 0)
-        why = "something else is written around the name";
-    else if (config_find_remark(line->value))
+    if (config_find_remark(line->value))
         why = "nothing may follow a value; put the remark on a line of its own";
     return why ? arena_printf(arena, "%s:%u: %s: %s", path, line->number, name, why) : NULL;
 }
@@ -84,8 +82,8 @@ static err take_file(struct service_settings *self, const char *path, struct are
     TRY(io_text_read_raw(path, arena, &text));
     if (!self->source)
         self->source = path;
-    if (!self->fault && !environment_file_is_text(text))
-        self->fault = arena_printf(arena, "%s is saved as UTF-16; save it as UTF-8", path);
+    if (!self->fault)
+        self->fault = environment_file_fault(path, text, arena);
     const struct environment_line *line = environment_file_parse(text, ENVIRONMENT_SYSTEMD, arena);
     for (; line; line = line->next) {
         if (!self->fault)

@@ -189,3 +189,21 @@ const char *environment_line_setting(const struct environment_line *self, struct
         return NULL; /* another program's variable, such as MY_ETCD_HOST */
     return arena_copy_str(arena, bytes_of(name, strspn(name, SETTING_CHARACTERS)));
 }
+
+const char *environment_file_fault(const char *path, struct bytes text, struct arena *arena)
+{
+    if (!environment_file_is_text(text))
+        return arena_printf(
+            arena, "%s, line 1: systemd cannot read this file; save it as UTF-8, not as UTF-16",
+            path);
+    const struct environment_line *line = environment_file_parse(text, ENVIRONMENT_SYSTEMD, arena);
+    for (; line; line = line->next) {
+        const char *name = environment_line_setting(line, arena);
+        if (name && (line->is_dropped || strcmp(name, line->name) != 0))
+            return arena_printf(arena,
+                                "%s, line %u: systemd ignores this line; it must begin with %s= "
+                                "and nothing else (no export, byte-order mark or no-break space)",
+                                path, line->number, name);
+    }
+    return NULL;
+}

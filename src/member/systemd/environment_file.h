@@ -35,3 +35,5 @@ const char *environment_file_value(const struct environment_line *lines, const c
 /* The ETCD_ variable that the line seems meant to set; NULL if there is none. If it differs from
  * the line's name, the setting has no effect. */
 const char *environment_line_setting(const struct environment_line *self, struct arena *arena);
+/* Says which ETCD_ setting of a member's file systemd would lose; NULL if it loses none. */
+const char *environment_file_fault(const char *path, struct bytes text, struct arena *arena);

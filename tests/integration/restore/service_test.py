@@ -88,8 +88,9 @@ def drop_ins_flags_and_a_configuration_file(hosts, snapshot):
 
 def mistakes_are_named(hosts, snapshot):
     service = Service(hosts, hosts.members[0])
-    service.configure(**{"export ETCD_DATA_DIR": "elsewhere"})
-    assert "%s/etcd:7: ETCD_DATA_DIR" % service.root in service.restore(snapshot, status=1)
+    for name in "export ETCD_DATA_DIR", "ETCD_DATA_DIR: elsewhere\n# no equals sign":
+        service.configure(**{name: "elsewhere"})
+        assert "%s/etcd, line 7: systemd ignores this line" % service.root in service.restore(snapshot, status=1)
     service.configure(ETCD_INITIAL_CLUSTER=hosts.initial_cluster().replace(",", ",\\\r\n"))
     assert "carriage return" in service.restore(snapshot, status=1)
     service.configure(ETCD_SNAPSHOT_COUNT="many")

@@ -168,13 +168,14 @@ def unquoted(value: str) -> str:
     return value[1:-1] if value[0] == "'" else re.sub(r'\\([\\"$`])', r"\1", value[1:-1])
 
 
-def assignments(text: str) -> Dict[str, str]:
-    """Of a file with lines NAME=VALUE."""
-    return {name: unquoted(value.strip()) for name, value in re.findall(r"(?m)^[ \t]*(?:export +)?(\w+)=(.*)", text)}
+def assignments(text: str, is_systemds: bool = False) -> Dict[str, str]:
+    """Of a file with lines NAME=VALUE. systemd ignores a line that begins with `export` or a byte order mark."""
+    before = "[ \t]*" if is_systemds else "\ufeff?[ \t]*(?:export +)?"
+    return {name: unquoted(value.strip()) for name, value in re.findall("(?m)^" + before + r"(\w+)[ \t]*=(.*)", text)}
 
 
 def written_setting(name: str, file: Path = SETTINGS) -> str:
-    return assignments(read(file)).get(name, "")
+    return assignments(read(file), file == SETTINGS).get(name, "")
 
 
 def drill_metrics() -> Path:
@@ -183,7 +184,7 @@ def drill_metrics() -> Path:
 
 def differing_names(file: Path, text: str) -> List[str]:
     """Leaves out the settings that do not count for a member that has data."""
-    pairs = assignments(read(file)).items() ^ assignments(text).items()
+    pairs = assignments(read(file), file == SETTINGS).items() ^ assignments(text).items()
     return sorted({name for name, _ in pairs if not name.startswith(("ETCD_JOIN", "ETCD_INITIAL_CLUSTER"))})
 
 

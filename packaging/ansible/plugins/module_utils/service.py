@@ -33,7 +33,7 @@ def settings(host: Host) -> Dict[str, str]:
     else:
         variables = assignments("\n".join(words_of(host.unit_property("etcd.service", "Environment"))))
         for path in re.findall(r"(/.*) \(ignore_errors", host.unit_property("etcd.service", "EnvironmentFiles")):
-            variables.update(assignments(read(Path(path))))
+            variables.update(assignments(read(Path(path)), is_systemds=True))
         command = "".join(re.findall(r"argv\[\]=(.*?) ;", host.unit_property("etcd.service", "ExecStart")))
         words = re.sub(r"\$\{?(\w+)\}?", lambda use: variables.get(use.group(1), ""), command).replace('"', "").split()
     found = {name[len("ETCD_"):].lower().replace("_", "-"): value
