@@ -139,48 +139,10 @@ err json_read(struct bytes text, unsigned depth_max, struct arena *arena,
     return err_is(e, ERR_TORN) ? ERR_SYNTAX : e;
 }
 
-/* The rest of the text after the comment that it begins with. */
-static struct bytes skip_comment(struct bytes text)
-{
-    const struct bytes end = text.data[1] == '/' ? BYTES_LIT("\n") : BYTES_LIT("*/");
-    text = bytes_skip(text, 2);
-    while (text.len && !bytes_has_prefix(text, end))
-        text = bytes_skip(text, 1);
-    return text.len ? bytes_skip(text, end.len) : text;
-}
-
-/* A copy with double quotes, and without comments and closing commas. */
-static struct bytes tidied(struct bytes text, struct arena *arena)
-{
-    uint8_t *out = arena_alloc_bytes(arena, text.len), *comma = NULL;
-    uint8_t quote = 0; /* of the open string */
-    bool is_escaped = false;
-    size_t len = 0;
-    while (text.len) {
-        if (!quote &&
-            (bytes_has_prefix(text, BYTES_LIT("//")) || bytes_has_prefix(text, BYTES_LIT("/*")))) {
-            text = skip_comment(text);
-            continue;
-        }
-        uint8_t c = text.data[0];
-        text = bytes_skip(text, 1);
-        if (!quote && comma && (c == '}' || c == ']'))
-            *comma = ' ';
-        if (!quote && c > ' ')
-            comma = c == ',' ? out + len : NULL;
-        bool is_quote = quote ? c == quote && !is_escaped : c == '"' || c == '\'';
-        is_escaped = quote && c == '\\' && !is_escaped;
-        if (is_quote)
-            quote = quote ? 0 : c;
-        out[len++] = is_quote ? '"' : c;
-    }
-    return bytes_of(out, len);
-}
-
 err json_read_first(struct bytes text, unsigned depth_max, struct arena *arena,
                     const struct json **ret_value)
 {
-    return read_text(tidied(text, arena), depth_max, false, arena, ret_value);
+    return read_text(text, depth_max, false, arena, ret_value);
 }
 
 const struct json *json_get(const struct json *self, const char *name)

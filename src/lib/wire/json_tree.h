@@ -36,9 +36,8 @@ struct json {
  * may follow. Fails: ERR_SYNTAX; ERR_LIMIT if it is too deep or above 4 GiB. */
 err json_read(struct bytes text, unsigned depth_max, struct arena *arena,
               const struct json **ret_value);
-/* The same for a text that somebody has typed. Anything may follow the value. It may have single
- * quotes, comments and closing commas, because release 0.1.0 took those in settings. Fails: also
- * ERR_TORN, if the text ends before the value. */
+/* The same, but anything may follow the value, as for Go's Decoder. Fails: also ERR_TORN, if the
+ * text ends before the value. */
 err json_read_first(struct bytes text, unsigned depth_max, struct arena *arena,
                     const struct json **ret_value);
 

@@ -60,16 +60,6 @@ err config_read_bool(const char *text, bool *ret_value, const char **ret_reason)
     return bool_from_bytes(bytes_str(text), ret_value) ? OK : parsed(ERR_SYNTAX, ret_reason);
 }
 
-/* Coracle 0.1.0 took a sign behind 0x, so 0x-1 is the largest count. */
-static err read_count(const char *text, uint64_t *ret_count)
-{
-    int64_t number;
-    if (strncmp(text, "0x", 2) != 0 || number_read_signed(text + 2, 16, &number).code)
-        return number_read_unsigned(text, 0, ret_count);
-    *ret_count = (uint64_t)number;
-    return OK;
-}
-
 static void set_strs(struct config *self, struct str_list *field, struct bytes text)
 {
     size_t most = 1;
@@ -135,7 +125,7 @@ static err set_gates(struct config *self, struct bytes text, const char **ret_re
 static err set_value(struct config *self, enum config_setting which, struct bytes text,
                      const char **ret_reason)
 {
-    const char *fault = config_text_fault(text);
+    const char *fault = config_text_fault(text, &self->arena);
     bool names = which == CONFIG_name || which == CONFIG_data_dir || which == CONFIG_wal_dir;
     if (!fault && names && text.len && (text.data[0] == ' ' || text.data[text.len - 1] == ' '))
         fault = "a blank stands beside it";
@@ -153,7 +143,7 @@ static err set_value(struct config *self, enum config_setting which, struct byte
     case KIND_URLS: /* as in etcd, an empty text changes nothing */
         return text.len ? url_list_parse(&self->arena, text, field, ret_reason) : OK;
     case KIND_UINT:
-        return parsed(read_count(copy, field), ret_reason);
+        return parsed(number_read_unsigned(copy, 0, field), ret_reason);
     case KIND_INT:
         return parsed(number_read_signed(copy, 0, field), ret_reason);
     case KIND_BOOL:

@@ -172,7 +172,7 @@ err config_compaction(const struct config *self, struct arena *arena, int64_t *r
 const char *config_find_remark(const char *value);
 /* Describes an invisible character beside a value, or a typographic quote; NULL if there is none. A
  * data directory of such a name would be a new, empty one. */
-const char *config_text_fault(struct bytes text);
+const char *config_text_fault(struct bytes text, struct arena *arena);
 /* NAME=URL,NAME=URL without empty items, and without the blanks that people write behind a comma.
  */
 const char *config_list_text(struct arena *arena, const char *text);

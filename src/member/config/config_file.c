@@ -207,8 +207,8 @@ static err read_list(struct reader *self, const char *path, const yaml_node_t *n
         TRY(see(self, item));
         if (item->type != YAML_SCALAR_NODE)
             return refuse_value(self, path, item, "a list of texts is expected");
-        const char *fault =
-            config_text_fault(bytes_of(item->data.scalar.value, item->data.scalar.length));
+        const char *fault = config_text_fault(
+            bytes_of(item->data.scalar.value, item->data.scalar.length), &self->config->arena);
         if (fault)
             return refuse_value(self, path, item, fault);
         if (keeps_null || !is_null(item))

@@ -2,6 +2,7 @@
 #include "config/config.h"
 
 #include "base/array.h"
+#include "base/utf8.h"
 
 /* ── Remarks ────────────────────────────────────────────────────────────────────────────────── */
 
@@ -26,32 +27,26 @@ const char *config_find_remark(const char *value)
 
 /* ── What does not show ─────────────────────────────────────────────────────────────────────── */
 
-static bool is_at_an_end(struct bytes text, struct bytes what)
+/* A no-break space, a space without a width, a byte order mark, or a word processor's quote. */
+static bool is_pasted(uint32_t rune)
 {
-    return bytes_has_prefix(text, what) ||
-           (text.len >= what.len && bytes_equal(bytes_skip(text, text.len - what.len), what));
+    return rune == 0xa0 || rune == 0x200b || rune == 0xfeff || (rune >= 0x2018 && rune <= 0x201f);
 }
 
-const char *config_text_fault(struct bytes text)
+/* It names only the character, because the value may be a secret. */
+const char *config_text_fault(struct bytes text, struct arena *arena)
 {
-    static const struct {
-        const char *text, *why;
-    } faults[] = {
-        {"\r",
-         "it ends with a carriage return, as lines of Windows do; save the file with plain "
-         "line ends"},
-        {"\xe2\x80\x9c", "the quotes around it are typographic; write \" or none"},
-        {"\xe2\x80\x9d", "the quotes around it are typographic; write \" or none"},
-        {"\xe2\x80\x9e", "the quotes around it are typographic; write \" or none"},
-        {"\xe2\x80\x98", "the quotes around it are typographic; write ' or none"},
-        {"\xe2\x80\x99", "the quotes around it are typographic; write ' or none"},
-        {"\xc2\xa0", "a no-break space stands beside it"},
-        {"\xef\xbb\xbf", "a byte-order mark stands beside it"},
-        {"\xe2\x80\x8b", "a space without a width stands beside it"},
-    };
-    for (size_t i = 0; i < COUNT(faults); i++)
-        if (is_at_an_end(text, bytes_str(faults[i].text)))
-            return faults[i].why;
+    for (struct bytes rest = text; rest.len; rest = bytes_skip(rest, 1)) {
+        uint32_t rune = 0;
+        if (utf8_next(rest, &rune) != rest.len && rest.len != text.len)
+            continue;
+        if (rune == '\r')
+            return "it ends with a carriage return, as lines of Windows do; save the file with "
+                   "plain line ends";
+        if (is_pasted(rune))
+            return arena_printf(arena, "it begins or ends with the character \\u%04x; remove it",
+                                rune);
+    }
     return NULL;
 }
 

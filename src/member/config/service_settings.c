@@ -70,7 +70,7 @@ static const char *fault_of(const struct environment_line *line, const char *pat
     const char *name = environment_line_setting(line, arena);
     if (!name || line->is_dropped)
         return NULL;
-    const char *why = config_text_fault(bytes_str(line->value));
+    const char *why = config_text_fault(bytes_str(line->value), arena);
     if (config_find_remark(line->value))
         why = "nothing may follow a value; put the remark on a line of its own";
     return why ? arena_printf(arena, "%s:%u: %s: %s", path, line->number, name, why) : NULL;

@@ -64,7 +64,7 @@ def number(rng, value, in_yaml):
     if in_yaml:
         return pick(rng, forms + ["%d.0" % value, "%.15e" % value, "%d_" % value, "!!int '%d'" % value, "~", ""],
                     [Odd("'%d'" % value, "types"), "%d.5" % value, "%dk" % value, "1,000", ".inf", "1:30", "''"])
-    return pick(rng, forms, ["", " %d" % value, "%d.0" % value, "1e3", "_1", "1_", "1__0", "0x", Odd("0x-1", "large"),
+    return pick(rng, forms, ["", " %d" % value, "%d.0" % value, "1e3", "_1", "1_", "1__0", "0x", "0x-1",
                              "8GB", "9" * 20])
 
 

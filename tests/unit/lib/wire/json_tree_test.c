@@ -72,15 +72,11 @@ static void other_texts_are_refused(void **state)
     assert_true(err_ok(json_read_first(BYTES_LIT("[[]] x"), 2, &arena, &value)));
 }
 
-static void typed_texts_may_be_loose(void **state)
+static void the_first_value_is_as_strict(void **state)
 {
-    const struct bytes text =
-        BYTES_LIT("{'a': [1, 2, ], /* '} */ \"b\": \"it's \\\" // ,}\", // x\n}");
     const struct json *value;
-    assert_true(err_is(json_read(text, 2, &arena, &value), ERR_SYNTAX));
-    assert_true(err_ok(json_read_first(text, 2, &arena, &value)));
-    assert_int_equal(json_array_count(json_get(value, "a")), 2);
-    assert_true(bytes_equal(json_text(json_get(value, "b")), BYTES_LIT("it's \" // ,}")));
+    assert_true(err_is(json_read_first(BYTES_LIT("{'a': 1}"), 2, &arena, &value), ERR_SYNTAX));
+    assert_true(err_is(json_read_first(BYTES_LIT("[1, /* */ 2]"), 2, &arena, &value), ERR_SYNTAX));
 }
 
 /* A reader that compared each name with all others would run into the test's time limit. */
@@ -103,7 +99,7 @@ int main(void)
         cmocka_unit_test(the_last_of_a_name_counts),
         cmocka_unit_test(integers_are_exact_or_the_nearest),
         cmocka_unit_test(other_texts_are_refused),
-        cmocka_unit_test(typed_texts_may_be_loose),
+        cmocka_unit_test(the_first_value_is_as_strict),
         cmocka_unit_test(a_large_object_is_read),
     };
     arena_init(&arena, 0);

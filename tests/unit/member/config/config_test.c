@@ -213,7 +213,7 @@ static void test_values_that_older_releases_ran_with(void **state)
 {
     struct attempt at;
     load(&at, ARGS("--auto-compaction-mode=", "--advertise-client-urls=http://:2379"),
-         ARGS("ETCD_AUTO_COMPACTION_RETENTION=1", "ETCD_SNAPSHOT_COUNT=0x-1"));
+         ARGS("ETCD_AUTO_COMPACTION_RETENTION=1", "ETCD_SNAPSHOT_COUNT=0xffffffffffffffff"));
     assert_int_equal(at.outcome, CONFIG_GO);
     assert_string_equal(at.config.auto_compaction_retention, "0");
     assert_int_equal(at.config.snapshot_count, UINT32_MAX);
