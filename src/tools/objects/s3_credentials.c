@@ -137,7 +137,6 @@ err s3_credentials_get(const struct s3_settings *settings, const struct objects_
         return ERR_UNREACHABLE; /* it loaded at the start, so its file may be half written */
     if (identity.stored.key_id) {
         *ret_credentials = identity.stored;
-        ret_credentials->caveat = identity.caveat;
         return OK;
     }
     if (!lock_when_ready(limits->stop, were_refused)) {
@@ -157,7 +156,5 @@ err s3_credentials_get(const struct s3_settings *settings, const struct objects_
         *ret_reason =
             arena_printf(arena, "no credentials from %s: %s", issuer_name(&identity), issue.reason);
     pthread_mutex_unlock(&cache_lock);
-    if (err_ok(result))
-        ret_credentials->caveat = identity.caveat;
     return result;
 }

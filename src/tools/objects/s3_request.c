@@ -51,7 +51,6 @@ struct attempt {
     uint64_t silence_max_ms;
     err aborted; /* why a callback has ended the attempt */
     bool has_issued_credentials;
-    const char *caveat; /* of the credentials */
     bool may_pass;
     char curl_reason[CURL_ERROR_SIZE];
 };
@@ -175,7 +174,6 @@ static err sign(struct attempt *self, struct s3_message *message)
         return must_stop(transfer) ? ERR_CANCELED : ERR_ACCESS;
     }
     self->has_issued_credentials = credentials.are_issued;
-    self->caveat = credentials.caveat;
     bool needs_slash = *message->path || !*settings->bucket_path;
     message->path = arena_printf(&self->arena, "%s%s%s", settings->bucket_path,
                                  needs_slash ? "/" : "", message->path);
@@ -319,11 +317,6 @@ static err judge_answer(struct attempt *self)
         (row->code && strcmp(row->code, document->code) != 0))
         row++;
     self->may_pass = row->may_pass;
-    const char *caveat = row->error == ERR_ACCESS_ ? self->caveat : NULL;
-    if (!caveat && !row->may_pass)
-        caveat = self->transfer->client->settings->caveat;
-    if (caveat)
-        request->reason = arena_printf(request->arena, "%s (%s)", request->reason, caveat);
     /* Each provider has its own code for a token that has ended, so any refusal gets one repeat. */
     if (row->error == ERR_ACCESS_ && self->has_issued_credentials && !self->transfer->was_refused)
         self->may_pass = self->transfer->was_refused = true;

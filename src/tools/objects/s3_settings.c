@@ -4,14 +4,11 @@
  *  - The instance metadata service is not asked, and no redirect is followed. Requests and keys
  *    go only to a host that the settings name.
  *  - An identity that we cannot take, such as a profile's role_arn, stops no source that we can.
- *    Amazon's tools would take it or refuse, but such setups make backups today. A refusal by
- *    the bucket names it.
- *  - A profile's line `key: value` is ignored, though Amazon's tools read it. It could give
- *    backups that work today a stale key, or another region or server. The same goes for a profile
- *    in quotes and for AWS_DEFAULT_PROFILE. A refusal by the bucket names what was passed over. */
+ *    Amazon's tools would take it or refuse, but such setups make backups today. */
 #include "objects/s3_settings.h"
 
 #include "base/array.h"
+#include "base/space.h"
 #include "base/url.h"
 #include "io/text_file.h"
 #include "objects/objects_internal.h"
@@ -23,10 +20,9 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define LOWER_OR_DIGIT          "abcdefghijklmnopqrstuvwxyz0123456789"
-#define NAME_BYTES              LOWER_OR_DIGIT "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
-#define DEFAULT_PROFILE_SKIPPED "AWS_DEFAULT_PROFILE is not supported: set AWS_PROFILE in its place"
-#define ECS_AGENT               "169.254.170.2"
+#define LOWER_OR_DIGIT "abcdefghijklmnopqrstuvwxyz0123456789"
+#define NAME_BYTES     LOWER_OR_DIGIT "ABCDEFGHIJKLMNOPQRSTUVWXYZ._-"
+#define ECS_AGENT      "169.254.170.2"
 
 struct profile {
     struct arena *arena;
@@ -74,18 +70,33 @@ static bool is_same_key(struct bytes a, struct bytes b)
     return a.len == b.len && strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0;
 }
 
+/* The name in "[profile NAME]" may stand in quotes. */
 static bool begins_section(struct bytes line, const char *section)
 {
     if (!bytes_has_prefix(line, BYTES_LIT("[")))
         return false;
     line = bytes_skip(line, 1);
-    return bytes_equal(secret_file_trim(secret_file_take_until(&line, ']')), bytes_str(section));
+    struct bytes name = space_trim(secret_file_take_until(&line, ']'));
+    for (; name.len; name = bytes_skip(name, 1))
+        if (*section && name.data[0] == (uint8_t)*section)
+            section++;
+        else if (name.data[0] != '"' && name.data[0] != '\'')
+            return false;
+    return !*section;
+}
+
+/* "KEY = VALUE" or "KEY: VALUE". Leaves the value in the line. */
+static struct bytes take_key(struct bytes *line)
+{
+    const uint8_t *colon = memchr(line->data, ':', line->len);
+    bool is_first = colon && !memchr(line->data, '=', (size_t)(colon - line->data));
+    return space_trim(secret_file_take_until(line, is_first ? ':' : '='));
 }
 
 static bool has_section(struct bytes file, const char *section)
 {
     while (file.len)
-        if (begins_section(secret_file_trim(secret_file_take_until(&file, '\n')), section))
+        if (begins_section(space_trim(secret_file_take_until(&file, '\n')), section))
             return true;
     return false;
 }
@@ -98,7 +109,7 @@ const char *s3_profile_value(struct bytes file, const char *section, const char 
     bool is_in_section = false, is_below_s3 = false, is_in_group = false;
     wanted = bytes_skip(wanted, wants_nested ? 3 : 0);
     while (file.len) {
-        struct bytes raw = secret_file_take_until(&file, '\n'), line = secret_file_trim(raw);
+        struct bytes raw = secret_file_take_until(&file, '\n'), line = space_trim(raw);
         if (!line.len || line.data[0] == '#' || line.data[0] == ';')
             continue;
         if (line.data[0] == '[') {
@@ -107,8 +118,7 @@ const char *s3_profile_value(struct bytes file, const char *section, const char 
             continue;
         }
         bool is_nested = is_in_group && isspace(raw.data[0]);
-        struct bytes name = secret_file_trim(secret_file_take_until(&line, '=')),
-                     value = secret_file_trim(line);
+        struct bytes name = take_key(&line), value = space_trim(line);
         if (!is_nested) {
             is_in_group = value.len == 0;
             is_below_s3 = bytes_equal(name, BYTES_LIT("s3"));
@@ -134,12 +144,24 @@ static err read_file(const char *path_variable, const char *name, struct arena *
     return refuse(arena_printf(arena, "cannot read %s: %s", path, err_text(result)), ret_reason);
 }
 
+static bool is_mistyped(const struct profile *self)
+{
+    return (self->credentials.len || self->config.len) && strcmp(self->name, "default") != 0 &&
+           !has_section(self->credentials, self->name) &&
+           !has_section(self->config, arena_printf(self->arena, "profile %s", self->name));
+}
+
+/* Without its profile, a backup would go to another server, or as somebody else. */
 static err profile_load(struct profile *self, struct arena *arena, const char **ret_reason)
 {
-    *self = (struct profile){.arena = arena, .name = either(variable("AWS_PROFILE"), "default")};
+    const char *name = either(variable("AWS_PROFILE"), variable("AWS_DEFAULT_PROFILE"));
+    *self = (struct profile){.arena = arena, .name = either(name, "default")};
     TRY(read_file("AWS_SHARED_CREDENTIALS_FILE", "credentials", arena, &self->credentials,
                   ret_reason));
-    return read_file("AWS_CONFIG_FILE", "config", arena, &self->config, ret_reason);
+    TRY(read_file("AWS_CONFIG_FILE", "config", arena, &self->config, ret_reason));
+    return is_mistyped(self)
+               ? refuse(arena_printf(arena, "the profile '%s' does not exist", name), ret_reason)
+               : OK;
 }
 
 /* Where a profile's settings may stand, in the order in which they count. */
@@ -164,52 +186,6 @@ static const char *profile_get(const struct profile *self, const char *key)
     for (enum section section = IN_CREDENTIALS; section < SECTIONS && !value; section++)
         value = section_get(self, section, key);
     return value;
-}
-
-static bool profile_exists(const struct profile *self)
-{
-    return strcmp(self->name, "default") == 0 || has_section(self->credentials, self->name) ||
-           has_section(self->config, arena_printf(self->arena, "profile %s", self->name));
-}
-
-static bool has_colon_line(struct bytes file, const char *section)
-{
-    for (bool is_in_section = false; file.len;) {
-        struct bytes line = secret_file_trim(secret_file_take_until(&file, '\n'));
-        struct bytes name = secret_file_take_until(&(struct bytes){line.data, line.len}, '=');
-        if (bytes_has_prefix(line, BYTES_LIT("[")))
-            is_in_section = begins_section(line, section);
-        else if (is_in_section && name.len && isalpha(name.data[0]) &&
-                 memchr(name.data, ':', name.len))
-            return true;
-    }
-    return false;
-}
-
-/* Names a setting that Amazon's tools would read or refuse, and we pass over; or returns NULL. */
-static const char *find_passed_over(const struct profile *self, const char *region)
-{
-    struct arena *arena = self->arena;
-    const char *name = self->name;
-    if (has_section(self->config, arena_printf(arena, "profile \"%s\"", name)) ||
-        has_section(self->config, arena_printf(arena, "profile '%s'", name)))
-        return arena_printf(arena, "the profile '%s' is skipped: remove the quotes around its name",
-                            name);
-    if (!profile_exists(self))
-        return arena_printf(arena, "the profile '%s' does not exist", name);
-    if (has_colon_line(self->credentials, name) ||
-        has_colon_line(self->config, arena_printf(arena, "profile %s", name)) ||
-        (strcmp(name, "default") == 0 && has_colon_line(self->config, name)))
-        return arena_printf(
-            arena, "the profile '%s' has a line KEY: VALUE, which is skipped: write KEY = VALUE",
-            name);
-    struct profile other = *self;
-    other.name = either(variable("AWS_DEFAULT_PROFILE"), name);
-    if (strcmp(other.name, name) != 0 &&
-        (!profile_exists(&other) ||
-         strcmp(either(profile_get(&other, "region"), region), region) != 0))
-        return DEFAULT_PROFILE_SKIPPED;
-    return NULL;
 }
 
 /* ── The bucket's address ── */
@@ -321,7 +297,6 @@ err s3_settings_load(const char *place, struct arena *arena, struct s3_settings 
     if (self.kms_key && (!uses_kms || !fits_header(self.kms_key)))
         return refuse("BACKUP_S3_KMS_KEY must be a key's ID, beside BACKUP_S3_ENCRYPTION=aws:kms",
                       ret_reason);
-    self.caveat = find_passed_over(&profile, self.region);
     TRY(find_bucket(&self, bucket, &profile, ret_reason));
     *ret_settings = self;
     return OK;
@@ -404,56 +379,6 @@ static err find_container(struct s3_container *self, struct arena *arena, const 
     return OK;
 }
 
-static const char *unsupported_key(const struct profile *profile)
-{
-    static const char *const keys[] = {"sso_session", "sso_start_url", "login_session"};
-    if (profile_get(profile, "role_arn") && !profile_get(profile, "web_identity_token_file"))
-        return "role_arn without web_identity_token_file";
-    for (size_t i = 0; i < COUNT(keys); i++)
-        if (profile_get(profile, keys[i]))
-            return keys[i];
-    return NULL;
-}
-
-static bool has_boto_key(struct arena *arena)
-{
-    const char *path = variable("BOTO_CONFIG");
-    struct bytes file;
-    return path && err_ok(io_text_read(path, arena, &file)) &&
-           s3_profile_value(file, "Credentials", "aws_access_key_id", arena);
-}
-
-/* Names an identity that Amazon's tools would take, and we cannot; or returns NULL. */
-static const char *find_unsupported(const struct profile *profile)
-{
-    const char *key = unsupported_key(profile);
-    if (key)
-        return arena_printf(profile->arena,
-                            "the profile '%s' has %s, which is not supported: use a profile whose "
-                            "credential_process is 'aws configure export-credentials --profile %s'",
-                            profile->name, key, profile->name);
-    struct profile other = *profile;
-    other.name = either(variable("AWS_DEFAULT_PROFILE"), profile->name);
-    if (strcmp(other.name, profile->name) != 0 &&
-        (unsupported_key(&other) || profile_get(&other, "aws_access_key_id") ||
-         profile_get(&other, "credential_process") || profile_get(&other, "role_arn")))
-        return DEFAULT_PROFILE_SKIPPED;
-    if (variable("AWS_CREDENTIAL_FILE") || has_boto_key(profile->arena))
-        return "AWS_CREDENTIAL_FILE and BOTO_CONFIG are not supported: put the key into a profile";
-    return NULL;
-}
-
-/* For a profile that gives no credentials: why what was set up is of no use; or NULL. */
-static const char *find_other_identity(const struct profile *profile)
-{
-    struct arena *arena = profile->arena;
-    if (!profile_exists(profile))
-        return find_passed_over(profile, "");
-    if (profile_get(profile, "aws_access_key_id"))
-        return arena_printf(arena, "the profile '%s' lacks aws_secret_access_key", profile->name);
-    return find_unsupported(profile);
-}
-
 static err find_issuer(struct s3_identity *self, const struct profile *profile, const char *region,
                        const char **ret_reason)
 {
@@ -470,17 +395,14 @@ static err find_issuer(struct s3_identity *self, const struct profile *profile, 
     self->process = profile_get(profile, "credential_process");
     if (self->process)
         return OK;
-    self->caveat = find_other_identity(profile);
     TRY(find_container(&self->container, profile->arena, ret_reason));
     if (self->container.url)
         return OK;
-    if (self->caveat)
-        return refuse(arena_printf(profile->arena, "no credentials: %s", self->caveat), ret_reason);
     return refuse(
         arena_printf(profile->arena,
                      "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or put them "
                      "into the profile '%s'; or use credential_process, a web identity or a "
-                     "container's role",
+                     "container's role. Nothing else is read, such as SSO or source_profile",
                      profile->name),
         ret_reason);
 }
@@ -497,7 +419,6 @@ err s3_identity_load(const struct s3_settings *settings, struct arena *arena,
         struct profile profile;
         TRY(profile_load(&profile, arena, ret_reason));
         self.stored = stored_in_profile(&profile);
-        self.caveat = find_unsupported(&profile);
         if (!self.stored.key_id)
             TRY(find_issuer(&self, &profile, settings->region, ret_reason));
     }

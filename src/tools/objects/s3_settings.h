@@ -16,15 +16,13 @@ struct s3_settings {
     const char *ca_bundle;  /* NULL: the system's authorities */
     const char *encryption; /* NULL: the bucket's default */
     const char *kms_key;    /* may be NULL */
-    const char *caveat;     /* why Amazon's tools may use another region or server; or NULL */
 };
 
 struct s3_credentials {
     const char *key_id;
     const char *secret;
-    const char *token;  /* may be NULL */
-    bool are_issued;    /* for this process, which can ask for new ones */
-    const char *caveat; /* as in struct s3_identity */
+    const char *token; /* may be NULL */
+    bool are_issued;   /* for this process, which can ask for new ones */
 };
 
 struct s3_web_identity {
@@ -46,7 +44,6 @@ struct s3_identity {
     struct s3_web_identity web;
     const char *process;
     struct s3_container container;
-    const char *caveat; /* why Amazon's tools may sign as somebody else; or NULL */
 };
 
 /* `place` begins with "s3://", and no slash ends it. */

@@ -191,51 +191,33 @@ def agent_comes_last(work):
     assert not agent.requests
 
 
-def a_skipped_identity_is_named(work):
-    """With each of these settings, Amazon's tools sign as somebody else or refuse. Release 0.7.0 made backups."""
-    def denied(place):
-        site.mock.fault = lambda request: s3.error(403, "AccessDenied")
-        said = place.refuses("ERR_ACCESS", "put", "a")
-        site.mock.fault = lambda request: None
-        return said
-
+def an_unknown_identity_stops_no_other(work):
+    """With each of these settings, Amazon's tools sign as somebody else or refuse."""
     site = Site(work)
     site.use_agent()
-    config = site.folder / "config"
-    for text, variables, words in (
-            ("[default]\nrole_arn = a\ncredential_source = EcsContainer", {}, "role_arn"),
-            ("[default]\nrole_arn = a\nsource_profile = b", {}, "role_arn"),
-            ("[default]\nsso_session = a", {}, "sso_session"),
-            ("[default]\nlogin_session = a", {}, "login_session"),
-            ("[default]\naws_access_key_id = a", {}, "lacks aws_secret_access_key"),
-            ("[profile backup]", {"AWS_PROFILE": "bakup"}, "'bakup' does not exist"),
-            ("[profile a]\ncredential_process = true", {"AWS_DEFAULT_PROFILE": "a"}, "set AWS_PROFILE"),
-            ("[Credentials]\naws_access_key_id = a", {"BOTO_CONFIG": str(config)}, "BOTO_CONFIG")):
-        config.write_text(text)
-        place = site.place.having(**variables)
-        place.do("put", text.encode().hex())
-        assert words in denied(place), text
-        assert words in place.having(AWS_CONTAINER_CREDENTIALS_FULL_URI="").refuses("ERR_USAGE", "put", "a"), text
-    config.write_text("[profile a]\nregion = us-east-1")
-    for variables in {"AWS_PROFILE": "a", "BOTO_CONFIG": "/dev/null"}, {"AWS_DEFAULT_PROFILE": "a"}:
-        assert "(" not in denied(site.place.having(**variables))
-    config.write_text("[default]\naws_access_key_id: stale\naws_secret_access_key: stale\nregion: eu-west-1 # Ireland")
-    site.place.do("put", "b")
-    for text, variables, words in (
-            ("[default]\nregion: eu-west-1", {}, "write KEY = VALUE"),
-            ('[profile "a"]\nregion = eu-west-1', {"AWS_PROFILE": "a"}, "remove the quotes"),
-            ("[profile backup]\nregion = eu-west-1", {"AWS_PROFILE": "bakup"}, "'bakup' does not exist"),
-            ("[profile a]\nregion = eu-west-1", {"AWS_DEFAULT_PROFILE": "a"}, "set AWS_PROFILE")):
-        config.write_text(text)
-        place = site.place.having(AWS_ACCESS_KEY_ID=s3.KEY_ID, AWS_SECRET_ACCESS_KEY=s3.SECRET, **variables)
-        site.mock.fault = lambda request: s3.error(400, "AuthorizationHeaderMalformed")
-        assert words in place.attempt("put", "a")[1], text
-        site.mock.fault = lambda request: None
-        place.do("put", "region-" + text.encode().hex())
+    for text in ("[default]\nrole_arn = a\ncredential_source = EcsContainer", "[default]\nrole_arn = a\nsource_profile = b",
+                 "[default]\nsso_session = a", "[default]\naws_access_key_id = a"):
+        (site.folder / "config").write_text(text)
+        site.place.do("put", text.encode().hex())
+        said = site.place.having(AWS_CONTAINER_CREDENTIALS_FULL_URI="").refuses("ERR_USAGE", "put", "a")
+        assert "no credentials" in said and "Nothing else is read" in said, said
 
-    config.write_text(f"[default]\nrole_arn = a\naws_access_key_id = {s3.KEY_ID}\naws_secret_access_key = {s3.SECRET}")
-    site.place.do("put", "c")
-    assert "role_arn" in denied(site.place)
+
+def profiles_are_read_as_amazons_tools_read_them(work):
+    site = Site(work)
+    config = site.folder / "config"
+    key = f"aws_access_key_id = {s3.KEY_ID}\naws_secret_access_key = {s3.SECRET}\n"
+    for number, (text, variables) in enumerate((
+            ("[default]\n" + key.replace(" =", ":"), {}),
+            ("[default]\n" + key.replace(" =", "\u00a0=").replace("\n", "\u00a0\n"), {}),
+            ('[profile "a b"]\n' + key, {"AWS_PROFILE": "a b"}),
+            ("[profile a]\n" + key, {"AWS_DEFAULT_PROFILE": "a"}))):
+        config.write_text(text, encoding="utf-8")
+        site.place.having(**variables).do("put", str(number))
+    mistyped = site.place.having(AWS_ACCESS_KEY_ID=s3.KEY_ID, AWS_SECRET_ACCESS_KEY=s3.SECRET, AWS_PROFILE="b")
+    assert "the profile 'b' does not exist" in mistyped.refuses("ERR_USAGE", "put", "a")
+    config.unlink()
+    mistyped.do("put", "without files")
 
 
 def agent_fails(work):
@@ -260,4 +242,4 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-test-") as scratch:
         run_cases([process_runs_once, usual_spellings, process_fails, renews_before_the_end, renews_after_a_refusal,
                    process_gets_no_password, sts_fails, agent_renews, agent_comes_last,
-                   a_skipped_identity_is_named, agent_fails], scratch)
+                   an_unknown_identity_stops_no_other, profiles_are_read_as_amazons_tools_read_them, agent_fails], scratch)
