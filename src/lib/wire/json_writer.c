@@ -4,6 +4,9 @@
 #include "base/number.h"
 #include "wire/base64.h"
 
+#include <float.h>
+#include <stdarg.h>
+
 static void append(struct json_writer *self, struct bytes text)
 {
     if (err_ok(self->failure))
@@ -13,10 +16,13 @@ static void append(struct json_writer *self, struct bytes text)
 /* Writes what precedes a value. False after a failure. */
 static bool begin_value(struct json_writer *self, const char *name)
 {
-    if (name)
-        json_put_name(self, bytes_str(name));
     if (self->needs_comma)
         append(self, BYTES_LIT(","));
+    if (name) {
+        append(self, BYTES_LIT("\""));
+        append(self, bytes_str(name));
+        append(self, BYTES_LIT("\":"));
+    }
     self->needs_comma = true;
     return err_ok(self->failure);
 }
@@ -89,10 +95,15 @@ void json_put_uint(struct json_writer *self, const char *name, uint64_t value)
     json_put_raw(self, name, bytes_of(text, (size_t)(number_put(text, value) - text)));
 }
 
-void json_put_double(struct json_writer *self, const char *name, double value, int decimals)
+void json_put_number(struct json_writer *self, const char *name, const char *format, ...)
 {
-    if (begin_value(self, name))
-        self->failure = buf_printf(self->out, "%.*f", decimals, value);
+    char text[DBL_MAX_10_EXP + 32];
+    va_list args;
+    va_start(args, format);
+    int len = vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    CHECK(len > 0 && (size_t)len < sizeof(text));
+    json_put_raw(self, name, bytes_str(text));
 }
 
 void json_put_string(struct json_writer *self, const char *name, struct bytes text)

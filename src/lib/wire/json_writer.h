@@ -9,7 +9,8 @@
  *     json_end_object(&json);
  *     return json.failure;
  *
- * `name` is NULL at the top, inside an array, and after json_put_name. After the first failure,
+ * `name` is not escaped. It is NULL at the top, inside an array, and after json_put_name.
+ * After the first failure,
  * which is ERR_LIMIT of the buffer, all calls do nothing. The caller may send and clear the buffer
  * between any two calls, so a long answer can go out in slices.
  * Thread: one at a time.  Owns: nothing. */
@@ -39,7 +40,7 @@ void json_end_array(struct json_writer *self);
 /* Begins an object with the message's fields. More may follow. */
 void json_begin_message(struct json_writer *self, const char *name, const ProtobufCMessage *msg);
 
-/* For a name that is no C string. Its value follows. */
+/* For a name that may need escapes. Its value follows. */
 void json_put_name(struct json_writer *self, struct bytes name);
 
 void json_put_null(struct json_writer *self, const char *name);
@@ -56,8 +57,11 @@ void json_put_base64(struct json_writer *self, const char *name, struct bytes da
 void json_put_message(struct json_writer *self, const char *name, const ProtobufCMessage *msg);
 /* A value that is JSON already. */
 void json_put_raw(struct json_writer *self, const char *name, struct bytes json);
-/* A finite number, with this many decimals. */
-void json_put_double(struct json_writer *self, const char *name, double value, int decimals);
+/* A finite number in printf's format, and the same in quotes. */
+void json_put_number(struct json_writer *self, const char *name, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+#define json_put_quoted(self, name, format, ...) \
+    json_put_number(self, name, "\"" format "\"", __VA_ARGS__)
 
 /* Ends the line. Returns the first failure. */
 err json_end_line(struct json_writer *self);

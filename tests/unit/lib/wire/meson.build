@@ -8,7 +8,7 @@ test('wire-facts', executable('wire_facts_test', 'facts_test.c',
     dependencies: [wire_test_dep, cmocka_dep]),
   args: [meson.project_source_root() / 'tests/facts', proto_descriptor_set],
   suite: 'unit')
-foreach name : ['decode', 'encode', 'splice', 'json', 'json_tree', 'numbers']
+foreach name : ['decode', 'encode', 'splice', 'json', 'json_tree', 'json_writer', 'numbers']
   exe = executable('wire_' + name + '_test', name + '_test.c', dependencies: [wire_test_dep, cmocka_dep])
   test('wire-' + name, exe, suite: 'unit', timeout: 60)
   if name == 'decode' # its bound on the stack holds only without sanitizers
