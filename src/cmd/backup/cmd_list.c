@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "pitr/open_archive.h"
 #include "tool/table.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
@@ -69,19 +70,24 @@ static void add_restorable(struct listing *self, const struct archive_timeline *
                 true);
 }
 
-/* No cell needs escaping. */
 static void print_json(const struct listing *self)
 {
-    (void)putchar('[');
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_array(&json, NULL);
     for (size_t i = 0; i < self->count; i++) {
         const char *const *cells = self->rows[i].cells;
-        (void)printf(
-            "%s{\"timeline\":%s,\"state\":\"%s\",\"first_revision\":%s,"
-            "\"last_revision\":%s,\"from\":\"%s\",\"to\":\"%s\"}",
-            i ? "," : "", cells[TIMELINE], cells[STATE], cells[FIRST], cells[LAST], cells[FROM],
-            cells[TO]);
+        json_begin_object(&json, NULL);
+        json_put_raw(&json, "timeline", bytes_str(cells[TIMELINE]));
+        json_put_text(&json, "state", cells[STATE]);
+        json_put_raw(&json, "first_revision", bytes_str(cells[FIRST]));
+        json_put_raw(&json, "last_revision", bytes_str(cells[LAST]));
+        json_put_text(&json, "from", cells[FROM]);
+        json_put_text(&json, "to", cells[TO]);
+        json_end_object(&json);
     }
-    (void)puts("]");
+    json_end_array(&json);
+    json_print_line(&json, stdout);
 }
 
 static void print_rows(const struct listing *self, enum ctl_format format)

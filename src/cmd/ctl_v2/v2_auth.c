@@ -1,10 +1,9 @@
 #include "ctl_v2/v2_auth.h"
 
-#include "base/check.h"
 #include "tool/prompt.h"
 #include "v2/v2.h"
 #include "wire/base64.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,13 +34,6 @@ static int fail(const char *message)
     (void)fflush(stdout);
     (void)fprintf(stderr, "%s\n", message);
     return V2_BAD_ARGS;
-}
-
-static const char *quoted(struct v2 *self, const char *text)
-{
-    struct buf AUTO(buf_done) json = {0};
-    CHECK(err_ok(wire_json_write_string(bytes_str(text), WIRE_JSON_GO, &json)));
-    return arena_copy_str(self->arena, buf_bytes(&json));
 }
 
 /* `path` follows /v2/auth/. `body` and `ret_answer` may be NULL. */
@@ -79,13 +71,29 @@ static const char *path_of(struct v2 *self, const struct kind *kind, const char 
     return arena_printf(self->arena, "%s/%s", kind->many, name);
 }
 
-/* Sends the account's name and one more field, whose value is JSON. */
-static int put(struct v2 *self, const struct kind *kind, const char *name, const char *field,
-               const char *value)
+/* Begins a request's body with the account's name. */
+static struct json_writer begin_body(const struct kind *kind, const char *name, struct buf *out)
 {
-    const char *body = arena_printf(self->arena, "{\"%s\":%s,\"%s\":%s}", kind->one,
-                                    quoted(self, name), field, value);
-    return ask(self, "PUT", path_of(self, kind, name), body, NULL);
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, kind->one, name);
+    return json;
+}
+
+/* Ends the body, and sends it. */
+static int put(struct v2 *self, const struct kind *kind, const char *name, struct json_writer *json)
+{
+    json_end_object(json);
+    return ask(self, "PUT", path_of(self, kind, name),
+               arena_copy_str(self->arena, buf_bytes(json->out)), NULL);
+}
+
+static int put_password(struct v2 *self, const char *name, const char *password)
+{
+    AUTO(buf_done) struct buf body = {0};
+    struct json_writer json = begin_body(&user, name, &body);
+    json_put_text(&json, "password", password);
+    return put(self, &user, name, &json);
 }
 
 static int report(int code, const struct kind *kind, const char *name, const char *outcome)
@@ -162,8 +170,7 @@ static int user_add(struct v2 *self, const void *options, struct strings args)
     const char *given = args.items[0], *colon = strchr(given, ':');
     const char *name = arena_copy_str(self->arena, bytes_of(given, strcspn(given, ":")));
     const char *password = colon ? colon + 1 : prompt_secret(self->arena, "New password: ");
-    return report(put(self, &user, name, "password", quoted(self, password)), &user, name,
-                  "created");
+    return report(put_password(self, name, password), &user, name, "created");
 }
 
 static int user_passwd(struct v2 *self, const void *options, struct strings args)
@@ -171,7 +178,7 @@ static int user_passwd(struct v2 *self, const void *options, struct strings args
     if (!names_one(args))
         return fail(user.no_name);
     const char *password = prompt_secret(self->arena, "New password: ");
-    int code = put(self, &user, args.items[0], "password", quoted(self, password));
+    int code = put_password(self, args.items[0], password);
     if (!code)
         (void)puts("Password updated");
     return code;
@@ -208,11 +215,10 @@ static int user_change(struct v2 *self, const char *verb, const struct roles_opt
         return fail("No roles specified; please use `--roles`");
     if (!names_one(args))
         return fail(user.no_name);
-    const char *list = "[";
-    for (unsigned i = 0; i < options->roles.count; i++)
-        list = arena_printf(self->arena, "%s%s%c", list, quoted(self, options->roles.items[i]),
-                            i + 1 < options->roles.count ? ',' : ']');
-    return report(put(self, &user, args.items[0], verb, list), &user, args.items[0], "updated");
+    AUTO(buf_done) struct buf body = {0};
+    struct json_writer json = begin_body(&user, args.items[0], &body);
+    json_put_texts(&json, verb, options->roles.items, options->roles.count);
+    return report(put(self, &user, args.items[0], &json), &user, args.items[0], "updated");
 }
 
 static int user_grant(struct v2 *self, const void *options, struct strings args)
@@ -257,8 +263,10 @@ static int role_add(struct v2 *self, const void *options, struct strings args)
 {
     if (!names_one(args))
         return fail(role.no_name);
-    return report(put(self, &role, args.items[0], "permissions", "{}"), &role, args.items[0],
-                  "created");
+    AUTO(buf_done) struct buf body = {0};
+    struct json_writer json = begin_body(&role, args.items[0], &body);
+    json_put_raw(&json, "permissions", BYTES_LIT("{}"));
+    return report(put(self, &role, args.items[0], &json), &role, args.items[0], "created");
 }
 
 static int role_get(struct v2 *self, const void *options, struct strings args)
@@ -306,10 +314,15 @@ static int role_change(struct v2 *self, const char *verb, const struct path_opti
         return fail("Please specify exactly one of --read, --write or --readwrite");
     if (!names_one(args))
         return fail(role.no_name);
-    path = quoted(self, path);
-    const char *lists = arena_printf(self->arena, "{\"kv\":{\"read\":[%s],\"write\":[%s]}}",
-                                     options->write ? "" : path, options->read ? "" : path);
-    return report(put(self, &role, args.items[0], verb, lists), &role, args.items[0], "updated");
+    AUTO(buf_done) struct buf body = {0};
+    struct json_writer json = begin_body(&role, args.items[0], &body);
+    json_begin_object(&json, verb);
+    json_begin_object(&json, "kv");
+    json_put_texts(&json, "read", &path, !options->write);
+    json_put_texts(&json, "write", &path, !options->read);
+    json_end_object(&json);
+    json_end_object(&json);
+    return report(put(self, &role, args.items[0], &json), &role, args.items[0], "updated");
 }
 
 static int role_grant(struct v2 *self, const void *options, struct strings args)

@@ -1,8 +1,7 @@
 #include "ctl_v2/v2_keys.h"
 
 #include "base/buf.h"
-#include "base/check.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -76,50 +75,44 @@ int v2_event_read(const struct client_page *page, struct arena *arena, struct v2
 
 /* ---- printing --------------------------------------------------------------------------- */
 
-static void put_field(struct buf *out, const char *name, const char *text)
-{
-    CHECK(err_ok(buf_printf(out, "\"%s\":", name)));
-    CHECK(err_ok(wire_json_write_string(bytes_str(text), WIRE_JSON_GO, out)));
-}
-
-static void put_node(struct buf *out, const struct v2_node *node)
+static void put_node(struct json_writer *json, const char *name, const struct v2_node *node)
 {
     if (!node) {
-        CHECK(err_ok(buf_append(out, BYTES_LIT("null"))));
+        json_put_null(json, name);
         return;
     }
-    CHECK(err_ok(buf_append(out, BYTES_LIT("{"))));
-    put_field(out, "key", node->key);
-    CHECK(err_ok(buf_printf(out, node->dir ? ",\"dir\":true," : ",")));
-    put_field(out, "value", node->value);
-    CHECK(err_ok(buf_printf(out, ",\"nodes\":%s", node->has_nodes ? "[" : "null")));
-    for (unsigned i = 0; i < node->node_count; i++) {
-        CHECK(err_ok(buf_append(out, i ? BYTES_LIT(",") : BYTES_NONE)));
-        put_node(out, &node->nodes[i]);
+    json_begin_object(json, name);
+    json_put_text(json, "key", node->key);
+    if (node->dir)
+        json_put_bool(json, "dir", true);
+    json_put_text(json, "value", node->value);
+    if (node->has_nodes) {
+        json_begin_array(json, "nodes");
+        for (unsigned i = 0; i < node->node_count; i++)
+            put_node(json, NULL, &node->nodes[i]);
+        json_end_array(json);
+    } else {
+        json_put_null(json, "nodes");
     }
-    CHECK(err_ok(buf_printf(out, "%s,\"createdIndex\":%" PRIu64 ",\"modifiedIndex\":%" PRIu64,
-                            node->has_nodes ? "]" : "", node->created, node->modified)));
-    if (node->expiration[0]) {
-        CHECK(err_ok(buf_append(out, BYTES_LIT(","))));
-        put_field(out, "expiration", node->expiration);
-    }
+    json_put_uint(json, "createdIndex", node->created);
+    json_put_uint(json, "modifiedIndex", node->modified);
+    if (node->expiration[0])
+        json_put_text(json, "expiration", node->expiration);
     if (node->ttl)
-        CHECK(err_ok(buf_printf(out, ",\"ttl\":%" PRId64, node->ttl)));
-    CHECK(err_ok(buf_append(out, BYTES_LIT("}"))));
+        json_put_int(json, "ttl", node->ttl);
+    json_end_object(json);
 }
 
 static void print_json(const struct v2_event *event)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("{"))));
-    put_field(&out, "action", event->action);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT(",\"node\":"))));
-    put_node(&out, event->node);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT(",\"prevNode\":"))));
-    put_node(&out, event->before);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("}\n"))));
-    (void)fwrite(out.data, 1, out.len, stdout);
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "action", event->action);
+    put_node(&json, "node", event->node);
+    put_node(&json, "prevNode", event->before);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
 }
 
 static void print_extended(const struct v2_event *event, bool deleted)

@@ -2,10 +2,9 @@
 #include "ctl_v2/v2_member.h"
 
 #include "base/buf.h"
-#include "base/check.h"
 #include "base/url.h"
 #include "cli/text.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -101,14 +100,11 @@ static int urls_check(struct v2 *self, struct strings urls)
 
 static const char *urls_json(struct v2 *self, struct strings urls)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("{\"peerURLs\":["))));
-    for (unsigned i = 0; i < urls.count; i++) {
-        CHECK(err_ok(buf_append(&out, i ? BYTES_LIT(",") : BYTES_NONE)));
-        CHECK(err_ok(wire_json_write_string(bytes_str(urls.items[i]), WIRE_JSON_GO, &out)));
-    }
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("]}"))));
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_object(&json, NULL);
+    json_put_texts(&json, "peerURLs", urls.items, urls.count);
+    json_end_object(&json);
     return arena_copy_str(self->arena, buf_bytes(&out));
 }
 

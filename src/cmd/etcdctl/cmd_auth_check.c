@@ -6,8 +6,7 @@
 #include "doctor/findings.h"
 #include "etcdctl/auth.h"
 #include "etcdctl/kv.h"
-#include "wire/base64.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 /* [from, to); an empty `to` is the end of all keys. */
 struct span {
@@ -119,20 +118,20 @@ static void print_simple(const struct verdict *self, const char *user, struct ar
 
 static err write_json(const struct verdict *self, struct buf *out)
 {
-    if (!self->allowed) {
-        TRY(buf_printf(out, "{\"allowed\":false,\"denied_key\":\""));
-        TRY(base64_write(self->first_denied, out));
-        return buf_printf(out, "\"}");
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_bool(&json, "allowed", self->allowed);
+    if (self->allowed) {
+        json_begin_array(&json, "roles");
+        for (size_t i = 0; i < self->role_count; i++)
+            if (self->roles[i].used)
+                json_put_decoded(&json, NULL, bytes_str(self->roles[i].name));
+        json_end_array(&json);
+    } else {
+        json_put_base64(&json, "denied_key", self->first_denied);
     }
-    const char *before = "{\"allowed\":true,\"roles\":[";
-    for (size_t i = 0; i < self->role_count; i++) {
-        if (!self->roles[i].used)
-            continue;
-        TRY(buf_append(out, bytes_str(before)));
-        TRY(wire_json_write_decoded_string(bytes_str(self->roles[i].name), WIRE_JSON_GO, out));
-        before = ",";
-    }
-    return buf_printf(out, "]}");
+    json_end_object(&json);
+    return json.failure;
 }
 
 int command_run_auth_check(struct ctl *ctl, const void *options, struct strings args)

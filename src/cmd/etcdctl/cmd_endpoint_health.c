@@ -1,10 +1,9 @@
 #include "etcdctl/endpoint.h"
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "tool/table.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -121,28 +120,23 @@ static void print_simple(const struct check *self)
     }
 }
 
-static void json_text(struct buf *out, const char *name, const char *text)
-{
-    CHECK(err_ok(buf_printf(out, "%s\"%s\":", name[0] == 'e' && name[1] == 'n' ? "" : ",", name)));
-    CHECK(err_ok(wire_json_write_string(bytes_str(text), WIRE_JSON_GO, out)));
-}
-
 static void print_as_json(const struct check *self)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_array(&json, NULL);
     for (unsigned i = 0; i < self->count; i++) {
         const struct health *health = &self->healths[i];
-        CHECK(err_ok(buf_append(&out, i ? BYTES_LIT(",{") : BYTES_LIT("[{"))));
-        json_text(&out, "endpoint", health->endpoint);
-        CHECK(err_ok(buf_printf(&out, ",\"health\":%s", *health->error ? "false" : "true")));
-        json_text(&out, "took", health->took);
+        json_begin_object(&json, NULL);
+        json_put_text(&json, "endpoint", health->endpoint);
+        json_put_bool(&json, "health", !*health->error);
+        json_put_text(&json, "took", health->took);
         if (*health->error)
-            json_text(&out, "error", health->error);
-        CHECK(err_ok(buf_append(&out, BYTES_LIT("}"))));
+            json_put_text(&json, "error", health->error);
+        json_end_object(&json);
     }
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("]\n"))));
-    (void)fwrite(out.data, 1, out.len, stdout);
+    json_end_array(&json);
+    json_print_line(&json, stdout);
 }
 
 static void print_fields(const struct check *self)

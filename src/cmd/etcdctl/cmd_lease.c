@@ -2,12 +2,10 @@
  * top; their protobuf form is the header alone. */
 #include "etcdctl/lease.h"
 
-#include "base/check.h"
 #include "cli/text.h"
 #include "client/keepalive.h"
 #include "etcdctl/print.h"
-#include "wire/base64.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
@@ -23,20 +21,19 @@ const struct flag lease_keep_flags[] = {
 
 /* ---- forms ------------------------------------------------------------------------------ */
 
-/* The header's fields, and room for more: "{…,". */
-static void json_begin(struct buf *out, const Etcdserverpb__ResponseHeader *header)
+/* Begins an object with the header's fields. */
+static struct json_writer begin_json(struct buf *out, const Etcdserverpb__ResponseHeader *header)
 {
     static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    CHECK(err_ok(wire_json_write(header ? &header->base : &none.base, WIRE_JSON_GO, out)));
-    out->len--;
-    if (out->data[out->len - 1] != '{')
-        CHECK(err_ok(buf_append(out, BYTES_LIT(","))));
+    struct json_writer json = json_writer_of(out);
+    json_begin_message(&json, NULL, header ? &header->base : &none.base);
+    return json;
 }
 
-static int json_end(struct buf *out)
+static int end_json(struct json_writer *json)
 {
-    CHECK(err_ok(buf_append(out, BYTES_LIT("}\n"))));
-    (void)fwrite(out->data, 1, out->len, stdout);
+    json_end_object(json);
+    json_print_line(json, stdout);
     return CTL_OK;
 }
 
@@ -89,8 +86,7 @@ static int change(struct ctl *ctl, const struct client_method *method,
 
 static int print_grant(const struct ctl *ctl, const Etcdserverpb__LeaseGrantResponse *response)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
+    AUTO(buf_done) struct buf out = {0};
     switch (ctl->format) {
     case FORMAT_SIMPLE:
         (void)printf("lease %016" PRIx64 " granted with TTL(%" PRId64 "s)\n",
@@ -102,11 +98,11 @@ static int print_grant(const struct ctl *ctl, const Etcdserverpb__LeaseGrantResp
         print_number("TTL", response->ttl);
         return CTL_OK;
     case FORMAT_JSON:
-        json_begin(&out, response->header);
-        CHECK(err_ok(buf_printf(&out, "\"ID\":%" PRId64 ",\"TTL\":%" PRId64 ",\"Error\":",
-                                response->id, response->ttl)));
-        CHECK(err_ok(wire_json_write_string(bytes_str(response->error), WIRE_JSON_GO, &out)));
-        return json_end(&out);
+        struct json_writer json = begin_json(&out, response->header);
+        json_put_int(&json, "ID", response->id);
+        json_put_int(&json, "TTL", response->ttl);
+        json_put_text(&json, "Error", response->error);
+        return end_json(&json);
     case FORMAT_PROTOBUF:
         return print_header_protobuf(response->header);
     case FORMAT_TABLE:
@@ -163,21 +159,22 @@ static void simple_time(const Etcdserverpb__LeaseTimeToLiveResponse *response, b
     (void)putchar('\n');
 }
 
-static int json_time(const Etcdserverpb__LeaseTimeToLiveResponse *response)
+static int print_time_json(const Etcdserverpb__LeaseTimeToLiveResponse *response)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
-    json_begin(&out, response->header);
-    CHECK(err_ok(buf_printf(
-        &out, "\"id\":%" PRId64 ",\"ttl\":%" PRId64 ",\"granted-ttl\":%" PRId64 ",\"keys\":",
-        response->id, response->ttl, response->grantedttl)));
-    for (size_t i = 0; i < response->n_keys; i++) {
-        CHECK(err_ok(buf_append(&out, i ? BYTES_LIT(",\"") : BYTES_LIT("[\""))));
-        CHECK(err_ok(base64_write(bytes_of_field(response->keys[i]), &out)));
-        CHECK(err_ok(buf_append(&out, BYTES_LIT("\""))));
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = begin_json(&out, response->header);
+    json_put_int(&json, "id", response->id);
+    json_put_int(&json, "ttl", response->ttl);
+    json_put_int(&json, "granted-ttl", response->grantedttl);
+    if (!response->n_keys) {
+        json_put_null(&json, "keys");
+        return end_json(&json);
     }
-    CHECK(err_ok(buf_append(&out, response->n_keys ? BYTES_LIT("]") : BYTES_LIT("null"))));
-    return json_end(&out);
+    json_begin_array(&json, "keys");
+    for (size_t i = 0; i < response->n_keys; i++)
+        json_put_base64(&json, NULL, bytes_of_field(response->keys[i]));
+    json_end_array(&json);
+    return end_json(&json);
 }
 
 static int print_time(const struct ctl *ctl, const Etcdserverpb__LeaseTimeToLiveResponse *response,
@@ -196,7 +193,7 @@ static int print_time(const struct ctl *ctl, const Etcdserverpb__LeaseTimeToLive
             print_fields_bytes("Key", response->keys[i]);
         return CTL_OK;
     case FORMAT_JSON:
-        return json_time(response);
+        return print_time_json(response);
     case FORMAT_PROTOBUF:
         return print_header_protobuf(response->header);
     case FORMAT_TABLE:
@@ -222,8 +219,7 @@ int command_run_lease_time(struct ctl *ctl, const void *opaque, struct strings a
 
 static int print_leases(const struct ctl *ctl, const Etcdserverpb__LeaseLeasesResponse *response)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
+    AUTO(buf_done) struct buf out = {0};
     switch (ctl->format) {
     case FORMAT_SIMPLE:
         (void)printf("found %zu leases\n", response->n_leases);
@@ -236,13 +232,15 @@ static int print_leases(const struct ctl *ctl, const Etcdserverpb__LeaseLeasesRe
             print_fields_id(ctl, "ID", (uint64_t)response->leases[i]->id);
         return CTL_OK;
     case FORMAT_JSON:
-        json_begin(&out, response->header);
-        CHECK(err_ok(buf_append(&out, BYTES_LIT("\"leases\":["))));
-        for (size_t i = 0; i < response->n_leases; i++)
-            CHECK(err_ok(
-                buf_printf(&out, "%s{\"id\":%" PRId64 "}", i ? "," : "", response->leases[i]->id)));
-        CHECK(err_ok(buf_append(&out, BYTES_LIT("]"))));
-        return json_end(&out);
+        struct json_writer json = begin_json(&out, response->header);
+        json_begin_array(&json, "leases");
+        for (size_t i = 0; i < response->n_leases; i++) {
+            json_begin_object(&json, NULL);
+            json_put_int(&json, "id", response->leases[i]->id);
+            json_end_object(&json);
+        }
+        json_end_array(&json);
+        return end_json(&json);
     case FORMAT_PROTOBUF:
         return print_header_protobuf(response->header);
     case FORMAT_TABLE:
@@ -265,8 +263,7 @@ int command_run_lease_list(struct ctl *ctl, const void *options, struct strings 
 static int print_renewed(const struct ctl *ctl,
                          const Etcdserverpb__LeaseKeepAliveResponse *response)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
+    AUTO(buf_done) struct buf out = {0};
     switch (ctl->format) {
     case FORMAT_SIMPLE:
         (void)printf("lease %016" PRIx64 " keepalived with TTL(%" PRId64 ")\n",
@@ -278,10 +275,10 @@ static int print_renewed(const struct ctl *ctl,
         print_number("TTL", response->ttl);
         return CTL_OK;
     case FORMAT_JSON:
-        json_begin(&out, response->header);
-        CHECK(err_ok(
-            buf_printf(&out, "\"ID\":%" PRId64 ",\"TTL\":%" PRId64, response->id, response->ttl)));
-        return json_end(&out);
+        struct json_writer json = begin_json(&out, response->header);
+        json_put_int(&json, "ID", response->id);
+        json_put_int(&json, "TTL", response->ttl);
+        return end_json(&json);
     case FORMAT_PROTOBUF:
         return print_header_protobuf(response->header);
     case FORMAT_TABLE:

@@ -14,7 +14,7 @@
 #include "etcdserverpb.pb-c.h"
 #include "rpc/client.h"
 #include "rpc/http_target.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <stdlib.h>
 
@@ -58,9 +58,8 @@ static void begin_answer(struct http_exchange *exchange, unsigned status, struct
 void dashboard_refuse(struct http_exchange *exchange, unsigned status, const char *message)
 {
     AUTO(buf_done) struct buf body = {0};
-    CHECK(err_ok(buf_append(&body, BYTES_LIT("{\"message\":"))));
-    CHECK(err_ok(wire_json_write_string(bytes_str(message), WIRE_JSON_GATEWAY, &body)));
-    CHECK(err_ok(buf_append(&body, BYTES_LIT("}\n"))));
+    CHECK(err_ok(json_write_pair("message", message, WIRE_JSON_GATEWAY, &body)));
+    CHECK(err_ok(buf_append(&body, BYTES_LIT("\n"))));
     begin_answer(exchange, status, BYTES_NONE, BYTES_NONE);
     http_response_body(exchange, buf_bytes(&body));
     http_response_end(exchange);

@@ -1,8 +1,7 @@
 #include "etcdctl/endpoint.h"
 
-#include "base/check.h"
 #include "base/clock.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 const struct flag endpoint_flags[] = {
     BOOL_FLAG(struct endpoint_options, cluster, "cluster",
@@ -162,18 +161,22 @@ void endpoint_ask_all(struct endpoint_round *round, const struct client_method *
 
 void endpoint_print_json(const struct endpoint_round *round, const char *name)
 {
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
     for (unsigned i = 0; i < round->count; i++) {
         const struct endpoint_answer *answer = &round->answers[i];
         if (!answer->result.response)
             continue;
-        CHECK(err_ok(buf_printf(&out, "%s{\"Endpoint\":", out.len ? "," : "[")));
-        CHECK(err_ok(wire_json_write_string(bytes_str(answer->endpoint), WIRE_JSON_GO, &out)));
-        CHECK(err_ok(buf_printf(&out, ",\"%s\":", name)));
-        CHECK(err_ok(wire_json_write(answer->result.response, WIRE_JSON_GO, &out)));
-        CHECK(err_ok(buf_append(&out, BYTES_LIT("}"))));
+        if (!out.len)
+            json_begin_array(&json, NULL);
+        json_begin_object(&json, NULL);
+        json_put_text(&json, "Endpoint", answer->endpoint);
+        json_put_message(&json, name, answer->result.response);
+        json_end_object(&json);
     }
-    CHECK(err_ok(buf_append(&out, out.len ? BYTES_LIT("]\n") : BYTES_LIT("null\n"))));
-    (void)fwrite(out.data, 1, out.len, stdout);
+    if (out.len)
+        json_end_array(&json);
+    else
+        json_put_null(&json, NULL);
+    json_print_line(&json, stdout);
 }

@@ -1,48 +1,24 @@
 #include "etcdctl/member.h"
 
-#include "base/check.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
-static void json_name(struct buf *out, const char *name)
+static void put_member(struct json_writer *json, const char *name,
+                       const Etcdserverpb__Member *member)
 {
-    CHECK(err_ok(buf_printf(out, "%s\"%s\":", out->data[out->len - 1] == '{' ? "" : ",", name)));
-}
-
-static void json_id(struct buf *out, const char *name, uint64_t id)
-{
-    json_name(out, name);
-    CHECK(err_ok(buf_printf(out, "\"%" PRIx64 "\"", id)));
-}
-
-static void json_strings(struct buf *out, const char *name, char **items, size_t count)
-{
-    if (count == 0)
-        return;
-    json_name(out, name);
-    for (size_t i = 0; i < count; i++) {
-        CHECK(err_ok(buf_append(out, i ? BYTES_LIT(",") : BYTES_LIT("["))));
-        CHECK(err_ok(wire_json_write_string(bytes_str(items[i]), WIRE_JSON_GO, out)));
-    }
-    CHECK(err_ok(buf_append(out, BYTES_LIT("]"))));
-}
-
-static void json_member(struct buf *out, const Etcdserverpb__Member *member)
-{
-    CHECK(err_ok(buf_append(out, BYTES_LIT("{"))));
-    json_id(out, "ID", member->id);
-    if (member->name[0]) {
-        json_name(out, "name");
-        CHECK(err_ok(wire_json_write_string(bytes_str(member->name), WIRE_JSON_GO, out)));
-    }
-    json_strings(out, "peerURLs", member->peerurls, member->n_peerurls);
-    json_strings(out, "clientURLs", member->clienturls, member->n_clienturls);
-    if (member->islearner) {
-        json_name(out, "isLearner");
-        CHECK(err_ok(buf_append(out, BYTES_LIT("true"))));
-    }
-    CHECK(err_ok(buf_append(out, BYTES_LIT("}"))));
+    json_begin_object(json, name);
+    json_put_quoted(json, "ID", "%" PRIx64, member->id);
+    if (member->name[0])
+        json_put_text(json, "name", member->name);
+    if (member->n_peerurls)
+        json_put_texts(json, "peerURLs", (const char *const *)member->peerurls, member->n_peerurls);
+    if (member->n_clienturls)
+        json_put_texts(json, "clientURLs", (const char *const *)member->clienturls,
+                       member->n_clienturls);
+    if (member->islearner)
+        json_put_bool(json, "isLearner", true);
+    json_end_object(json);
 }
 
 int print_members_json_hex(const Etcdserverpb__ResponseHeader *header,
@@ -50,28 +26,26 @@ int print_members_json_hex(const Etcdserverpb__ResponseHeader *header,
                            size_t count)
 {
     static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
-    struct buf AUTO(buf_done) out;
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
     if (!header)
         header = &none;
-    buf_init(&out, 0);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("{\"header\":{"))));
-    json_id(&out, "cluster_id", header->cluster_id);
-    json_id(&out, "member_id", header->member_id);
+    json_begin_object(&json, NULL);
+    json_begin_object(&json, "header");
+    json_put_quoted(&json, "cluster_id", "%" PRIx64, header->cluster_id);
+    json_put_quoted(&json, "member_id", "%" PRIx64, header->member_id);
     if (header->revision)
-        CHECK(err_ok(buf_printf(&out, ",\"revision\":%" PRId64, header->revision)));
+        json_put_int(&json, "revision", header->revision);
     if (header->raft_term)
-        CHECK(err_ok(buf_printf(&out, ",\"raft_term\":%" PRIu64, header->raft_term)));
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("}"))));
-    if (member) {
-        json_name(&out, "member");
-        json_member(&out, member);
-    }
-    json_name(&out, "members");
-    for (size_t i = 0; i < count; i++) {
-        CHECK(err_ok(buf_append(&out, i ? BYTES_LIT(",") : BYTES_LIT("["))));
-        json_member(&out, members[i]);
-    }
-    CHECK(err_ok(buf_append(&out, count ? BYTES_LIT("]}\n") : BYTES_LIT("[]}\n"))));
-    (void)fwrite(out.data, 1, out.len, stdout);
+        json_put_uint(&json, "raft_term", header->raft_term);
+    json_end_object(&json);
+    if (member)
+        put_member(&json, "member", member);
+    json_begin_array(&json, "members");
+    for (size_t i = 0; i < count; i++)
+        put_member(&json, NULL, members[i]);
+    json_end_array(&json);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
     return CTL_OK;
 }

@@ -1,9 +1,6 @@
 #include "etcdctl/print.h"
 
-#include "base/check.h"
-#include "wire/json.h"
-
-#include <inttypes.h>
+#include "wire/json_writer.h"
 
 static const char *type_name(const Mvccpb__Event *event)
 {
@@ -43,23 +40,24 @@ static int json_events(const Etcdserverpb__WatchResponse *response)
 {
     static const Etcdserverpb__ResponseHeader none = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     const ProtobufCMessage *header = response->header ? &response->header->base : &none.base;
-    struct buf AUTO(buf_done) out;
-    buf_init(&out, 0);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("{\"Header\":"))));
-    CHECK(err_ok(wire_json_write(header, WIRE_JSON_GO, &out)));
-    CHECK(err_ok(buf_append(&out, BYTES_LIT(",\"Events\":"))));
-    for (size_t i = 0; i < response->n_events; i++) {
-        CHECK(err_ok(buf_append(&out, i ? BYTES_LIT(",") : BYTES_LIT("["))));
-        CHECK(err_ok(wire_json_write(&response->events[i]->base, WIRE_JSON_GO, &out)));
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_object(&json, NULL);
+    json_put_message(&json, "Header", header);
+    if (response->n_events) {
+        json_begin_array(&json, "Events");
+        for (size_t i = 0; i < response->n_events; i++)
+            json_put_message(&json, NULL, &response->events[i]->base);
+        json_end_array(&json);
+    } else {
+        json_put_null(&json, "Events");
     }
-    CHECK(err_ok(buf_append(&out, response->n_events ? BYTES_LIT("]") : BYTES_LIT("null"))));
-    CHECK(err_ok(buf_printf(
-        &out, ",\"CompactRevision\":%" PRId64 ",\"Canceled\":%s,\"Created\":%s,\"CancelReason\":",
-        response->compact_revision, response->canceled ? "true" : "false",
-        response->created ? "true" : "false")));
-    CHECK(err_ok(wire_json_write_string(bytes_str(response->cancel_reason), WIRE_JSON_GO, &out)));
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("}\n"))));
-    (void)fwrite(out.data, 1, out.len, stdout);
+    json_put_int(&json, "CompactRevision", response->compact_revision);
+    json_put_bool(&json, "Canceled", response->canceled);
+    json_put_bool(&json, "Created", response->created);
+    json_put_text(&json, "CancelReason", response->cancel_reason);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
     return CTL_OK;
 }
 

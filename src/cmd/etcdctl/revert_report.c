@@ -3,8 +3,7 @@
 #include "base/check.h"
 #include "cli/text.h"
 #include "etcdctl/key_pager.h"
-#include "wire/base64.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -35,13 +34,22 @@ static void print_line(const struct revert *self, const char *label, struct byte
     (void)putchar('\n');
 }
 
-static void put_base64(struct buf *out, const char *name, struct bytes text)
+/* Each key is printed at once. This goes on in the list of keys, which the first key opens. */
+static struct json_writer resume_json(const struct revert_command *command, struct buf *out)
 {
-    if (!text.data)
-        return;
-    CHECK(err_ok(buf_printf(out, ",\"%s\":\"", name)));
-    CHECK(err_ok(base64_write(text, out)));
-    CHECK(err_ok(buf_append(out, BYTES_LIT("\""))));
+    struct json_writer json = json_writer_of(out);
+    json.needs_comma = command->has_reported;
+    if (!command->has_reported) {
+        json_begin_object(&json, NULL);
+        json_begin_array(&json, "keys");
+    }
+    return json;
+}
+
+static void put_base64(struct json_writer *json, const char *name, struct bytes text)
+{
+    if (text.data)
+        json_put_base64(json, name, text);
 }
 
 void revert_report_key(struct revert *self, const struct key_edit *edit)
@@ -59,14 +67,14 @@ void revert_report_key(struct revert *self, const struct key_edit *edit)
         return;
     }
     AUTO(buf_done) struct buf out = {0};
-    CHECK(
-        err_ok(buf_printf(&out, "%s{\"action\":\"%s\"", command->has_reported ? "," : "{\"keys\":[",
-                          words[edit->action].name)));
+    struct json_writer json = resume_json(command, &out);
     command->has_reported = true;
-    put_base64(&out, "key", edit->key);
-    put_base64(&out, "now", before);
-    put_base64(&out, "target", after);
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("}"))));
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "action", words[edit->action].name);
+    put_base64(&json, "key", edit->key);
+    put_base64(&json, "now", before);
+    put_base64(&json, "target", after);
+    json_end_object(&json);
     (void)fwrite(out.data, 1, out.len, stdout);
 }
 
@@ -182,23 +190,20 @@ static void end_json(const struct revert_command *command, bool is_complete)
 {
     const struct revert *self = &command->revert;
     AUTO(buf_done) struct buf out = {0};
-    const char *comma = "";
-    CHECK(err_ok(buf_printf(&out, "%s],\"counts\":{", command->has_reported ? "" : "{\"keys\":[")));
-    for (enum key_action action = 0; action < KEY_ACTION_COUNT; action++) {
-        if (!words[action].name)
-            continue;
-        CHECK(err_ok(buf_printf(&out, "%s\"%s\":%" PRIu64, comma, words[action].name,
-                                self->counts[action])));
-        comma = ",";
-    }
-    CHECK(err_ok(buf_printf(&out, "},\"complete\":%s", is_complete ? "true" : "false")));
+    struct json_writer json = resume_json(command, &out);
+    json_end_array(&json);
+    json_begin_object(&json, "counts");
+    for (enum key_action action = 0; action < KEY_ACTION_COUNT; action++)
+        if (words[action].name)
+            json_put_uint(&json, words[action].name, self->counts[action]);
+    json_end_object(&json);
+    json_put_bool(&json, "complete", is_complete);
     if (self->applies || is_complete) {
-        CHECK(err_ok(buf_printf(&out, ",\"seen\":%" PRId64 ",\"%s\":", self->rule.seen,
-                                self->applies ? "undo" : "apply")));
-        CHECK(err_ok(wire_json_write_string(bytes_str(next_command(command)), WIRE_JSON_GO, &out)));
+        json_put_int(&json, "seen", self->rule.seen);
+        json_put_text(&json, self->applies ? "undo" : "apply", next_command(command));
     }
-    CHECK(err_ok(buf_append(&out, BYTES_LIT("}\n"))));
-    (void)fwrite(out.data, 1, out.len, stdout);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
 }
 
 static void print_counts(const struct revert *self)

@@ -2,12 +2,11 @@
 #include "etcdutl/etcdutl.h"
 
 #include "base/array.h"
-#include "base/check.h"
 #include "io/file.h"
 #include "tls/files.h"
 #include "tls/reason.h"
 #include "tool/table.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -99,19 +98,18 @@ static int add_path(struct listing *self, const char *path)
 static void print_as_json(const struct listing *self)
 {
     static const char *const keys[] = {"file", "subject", "issuer", "hosts", "notAfter"};
-    struct buf AUTO(buf_done) text = {0};
-    (void)putchar('[');
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_array(&json, NULL);
     for (size_t i = 0; i < self->count; i++) {
-        (void)fputs(i ? ",{" : "{", stdout);
-        for (enum column column = 0; column < DAYS_LEFT; column++) {
-            buf_clear(&text);
-            CHECK(err_ok(wire_json_write_string(bytes_str(self->rows[i].cells[column]),
-                                                WIRE_JSON_GO, &text)));
-            (void)printf("\"%s\":%.*s,", keys[column], (int)text.len, (const char *)text.data);
-        }
-        (void)printf("\"daysLeft\":%s}", self->rows[i].cells[DAYS_LEFT]);
+        json_begin_object(&json, NULL);
+        for (enum column column = 0; column < DAYS_LEFT; column++)
+            json_put_text(&json, keys[column], self->rows[i].cells[column]);
+        json_put_raw(&json, "daysLeft", bytes_str(self->rows[i].cells[DAYS_LEFT]));
+        json_end_object(&json);
     }
-    (void)puts("]");
+    json_end_array(&json);
+    json_print_line(&json, stdout);
 }
 
 static void print_as_lines(const struct listing *self)
