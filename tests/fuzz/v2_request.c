@@ -43,7 +43,8 @@ static void decode(struct arena *arena, struct bytes stored)
     }
     struct v2_node node;
     if (err_ok(v2_node_decode(stored, &node)))
-        (void)v2_put_node_begin(&out, BYTES_LIT("/a"), &node, true, 1);
+        v2_put_node_begin(&(struct json_writer){&out, WIRE_JSON_GO}, NULL, BYTES_LIT("/a"), &node,
+                          true, 1);
     buf_done(&out);
 }
 

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/number.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -140,23 +141,24 @@ bool peer_hashes_serve(struct peers *self, struct http_exchange *exchange, struc
     return true;
 }
 
-static void put_field(struct buf *out, const char *name, int64_t value)
+static void put_field(struct json_writer *json, const char *name, int64_t value)
 {
-    if (value == 0)
-        return;
-    err e = buf_printf(out, ",\"%s\":%" PRId64, name, value);
-    CHECK(err_ok(e));
+    if (value)
+        json_put_int(json, name, value);
 }
 
 static void put_hash(struct buf *page, const struct peer_hash *hash)
 {
-    err e = buf_printf(page, "{\"header\":{\"revision\":%" PRId64 "}", hash->revision);
-    CHECK(err_ok(e));
-    put_field(page, "hash", hash->hash);
-    put_field(page, "compact_revision", hash->compact_revision);
-    put_field(page, "hash_revision", hash->hash_revision);
-    e = buf_append(page, BYTES_LIT("}"));
-    CHECK(err_ok(e));
+    struct json_writer json = json_writer_of(page);
+    json_begin_object(&json, NULL);
+    json_begin_object(&json, "header");
+    json_put_int(&json, "revision", hash->revision);
+    json_end_object(&json);
+    put_field(&json, "hash", hash->hash);
+    put_field(&json, "compact_revision", hash->compact_revision);
+    put_field(&json, "hash_revision", hash->hash_revision);
+    json_end_object(&json);
+    CHECK(err_ok(json.failure));
 }
 
 /* Strips "etcdserver: ", which only the errors sent to clients carry. */

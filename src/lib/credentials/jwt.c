@@ -10,10 +10,9 @@
 #include "base/units.h"
 #include "credentials/jwt_key.h"
 #include "wire/base64.h"
-#include "wire/json.h"
 #include "wire/json_scan.h"
+#include "wire/json_writer.h"
 
-#include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -85,10 +84,13 @@ err jwt_sign(const struct jwt *self, const struct jwt_claims *claims, int64_t no
     TRY(buf_append(&token, BYTES_LIT(".")));
 
     buf_clear(&json);
-    TRY(buf_printf(&json, "{\"exp\":%" PRId64 ",\"revision\":%" PRIu64 ",\"username\":",
-                   now_s + self->ttl_s, claims->revision));
-    TRY(wire_json_write_decoded_string(claims->username, WIRE_JSON_GO, &json));
-    TRY(buf_append(&json, BYTES_LIT("}")));
+    struct json_writer payload = json_writer_of(&json);
+    json_begin_object(&payload, NULL);
+    json_put_int(&payload, "exp", now_s + self->ttl_s);
+    json_put_uint(&payload, "revision", claims->revision);
+    json_put_decoded(&payload, "username", claims->username);
+    json_end_object(&payload);
+    TRY(payload.failure);
     TRY(write_part(buf_bytes(&json), &token));
 
     struct jwt_signature signature;

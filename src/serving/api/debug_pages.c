@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "conns/profile_page.h"
 #include "front/pages.h"
-#include "wire/json.h"
 #include "wire/json_tree.h"
+#include "wire/json_writer.h"
 
 #include <strings.h>
 
@@ -39,17 +39,10 @@ static const char *present_name(const char *name)
     return name;
 }
 
-static err write_message(const char *message, struct buf *out)
-{
-    TRY(buf_append(out, BYTES_LIT("{\"message\":")));
-    TRY(wire_json_write_string(bytes_str(message), WIRE_JSON_GO, out));
-    return buf_append(out, BYTES_LIT("}"));
-}
-
 static void refuse(struct request *request, const char *message)
 {
     struct buf body = {0};
-    err e = write_message(message, &body);
+    err e = json_write_pair("message", message, WIRE_JSON_GO, &body);
     pages_answer_buf(request, 400, "application/json", &body, e);
 }
 

@@ -9,6 +9,7 @@
 #include "rpc/http_target.h"
 #include "state/alarms.h"
 #include "wire/encode.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -157,9 +158,12 @@ static void health_answer(struct request *request, const char *reason)
     metric_add(good ? &health_success : &health_failures, 1);
     struct buf body;
     buf_init(&body, 4096);
-    err e = buf_printf(&body, "{\"health\":\"%s\",\"reason\":\"%s\"}%s", good ? "true" : "false",
-                       reason, good ? "" : "\n");
-    CHECK(err_ok(e));
+    struct json_writer json = {&body, WIRE_JSON_GATEWAY};
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "health", good ? "true" : "false");
+    json_put_text(&json, "reason", reason);
+    json_end_object(&json);
+    CHECK(err_ok(good ? json.failure : json_end_line(&json)));
     respond(request, good ? 200 : 503, "text/plain; charset=utf-8", &body);
 }
 

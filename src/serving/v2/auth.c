@@ -15,7 +15,7 @@
 #include "v2/v2_internal.h"
 
 #include "front/pages.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #define LIST_BYTES_MAX (16U << 20)
 #define LIST_BUDGET    16
@@ -30,6 +30,7 @@ struct auth_call {
     const char *name;     /* from the path; empty for a list */
     struct arena scratch; /* of one plan, or of one entry of a list */
     struct buf out;
+    struct json_writer json;
     /* A change. */
     struct v2_account asked; /* its name is NULL if the body is not valid */
     struct v2_account_plan plan;
@@ -78,10 +79,12 @@ static err write_account(struct auth_call *self, const struct mvcc_view *view, c
 {
     struct v2_account account, role;
     TRY(v2_account_read(view, self->kind, name, &self->scratch, &account));
-    if (self->kind == V2_ROLE)
-        return v2_account_write(&account, &self->out);
-    TRY(buf_printf(&self->out, "{\"user\":"));
-    TRY(wire_json_write_string(bytes_str(name), WIRE_JSON_GO, &self->out));
+    if (self->kind == V2_ROLE) {
+        v2_account_put(&account, &self->json);
+        return self->json.failure;
+    }
+    json_begin_object(&self->json, NULL);
+    json_put_text(&self->json, "user", name);
     unsigned written = 0;
     for (size_t i = 0; i < account.held[V2_ROLES].count; i++) {
         const char *role_name = account.held[V2_ROLES].items[i];
@@ -89,10 +92,14 @@ static err write_account(struct auth_call *self, const struct mvcc_view *view, c
             *missing = *missing ? *missing : role_name;
             continue;
         }
-        TRY(buf_printf(&self->out, written++ ? "," : ",\"roles\":["));
-        TRY(v2_account_write(&role, &self->out));
+        if (written++ == 0)
+            json_begin_array(&self->json, "roles");
+        v2_account_put(&role, &self->json);
     }
-    return buf_printf(&self->out, written ? "]}" : "}");
+    if (written)
+        json_end_array(&self->json);
+    json_end_object(&self->json);
+    return self->json.failure;
 }
 
 static void show_account(struct request *request)
@@ -111,9 +118,11 @@ static void show_account(struct request *request)
 
 static err list_entry(struct auth_call *self, const struct mvcc_view *view, const char *name)
 {
-    const char *opening = self->kind == V2_USER ? "{\"users\":[" : "{\"roles\":[";
     const char *missing = NULL;
-    TRY(buf_append(&self->out, bytes_str(self->out.len ? "," : opening)));
+    if (!self->out.len) {
+        json_begin_object(&self->json, NULL);
+        json_begin_array(&self->json, self->kind == V2_USER ? "users" : "roles");
+    }
     return write_account(self, view, name, &missing);
 }
 
@@ -126,7 +135,11 @@ static err list_name(struct auth_call *self, const struct mvcc_view *view, const
     }
     if (name)
         return list_entry(self, view, name);
-    return buf_printf(&self->out, self->out.len ? "]}" : "{\"users\":null}");
+    if (!self->out.len)
+        return buf_append(&self->out, BYTES_LIT("{\"users\":null}"));
+    json_end_array(&self->json);
+    json_end_object(&self->json);
+    return self->json.failure;
 }
 
 static err list_tree(struct auth_call *self, const struct mvcc_view *view)
@@ -316,6 +329,7 @@ static struct auth_call *call_new(struct request *request)
     request->data = self;
     request->release = call_release;
     request->fail = v2_reply_failure;
+    self->json = json_writer_of(&self->out);
     return self;
 }
 

@@ -5,7 +5,7 @@
 #include "base/time_text.h"
 #include "base/units.h"
 #include "state/ids.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 #include "wire/numbers.h"
 #include "wire/splice.h"
 
@@ -91,35 +91,6 @@ err v2_event_decode(struct bytes stored, int64_t index, struct v2_event *ret_eve
 /* Room for all of a node but its path and value, so that its buffer seldom grows. */
 #define NODE_BYTES 192
 
-/* A long list goes out in pieces, so the buffer may be empty in the midst of an object. */
-static bool is_first_field(const struct buf *out)
-{
-    return out->len && out->data[out->len - 1] == '{';
-}
-
-/* Begins a field of the open object. */
-static err put_name(struct buf *out, struct bytes quoted)
-{
-    if (!is_first_field(out))
-        TRY(buf_append(out, BYTES_LIT(",")));
-    return buf_append(out, quoted);
-}
-
-err v2_put_number(struct buf *out, const char *name, int64_t number)
-{
-    struct bytes text = bytes_str(name);
-    TRY(buf_reserve(out, text.len + sizeof(",\"\":-") + NUMBER_DECIMALS_MAX));
-    char *at = (char *)out->data + out->len;
-    if (!is_first_field(out))
-        *at++ = ',';
-    *at++ = '"';
-    at = mempcpy(at, text.data, text.len);
-    *at++ = '"';
-    *at++ = ':';
-    out->len = (size_t)(number_put_signed(at, number) - (char *)out->data);
-    return OK;
-}
-
 /* Rounded up; negative for an expired node. A v3 client can store any number as the expiration. */
 static int64_t seconds_left(int64_t expiration_ns, int64_t now_ns)
 {
@@ -129,60 +100,68 @@ static int64_t seconds_left(int64_t expiration_ns, int64_t now_ns)
     return left_ns / NS_PER_S + (left_ns % NS_PER_S > 0);
 }
 
-err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,
-                      bool with_value, int64_t now_ns)
+void v2_put_node_begin(struct json_writer *json, const char *name, struct bytes path,
+                       const struct v2_node *node, bool with_value, int64_t now_ns)
 {
-    TRY(buf_append(out, BYTES_LIT("{")));
-    if (path.len > 1) {
-        TRY(put_name(out, BYTES_LIT("\"key\":")));
-        TRY(wire_json_write_string(path, WIRE_JSON_GO, out));
-    }
-    if (with_value && !node->dir) {
-        TRY(put_name(out, BYTES_LIT("\"value\":")));
-        TRY(wire_json_write_string(node->value, WIRE_JSON_GO, out));
-    }
+    json_begin_object(json, name);
+    if (path.len > 1)
+        json_put_string(json, "key", path);
+    if (with_value && !node->dir)
+        json_put_string(json, "value", node->value);
     if (node->dir)
-        TRY(put_name(out, BYTES_LIT("\"dir\":true")));
+        json_put_bool(json, "dir", true);
     if (node->expiration_ns == 0)
-        return OK;
+        return;
     char time[TIME_TEXT_BYTES];
     (void)time_text_format((uint64_t)node->expiration_ns, time);
-    TRY(put_name(out, BYTES_LIT("\"expiration\":")));
-    TRY(wire_json_write_string(bytes_str(time), WIRE_JSON_GO, out));
+    json_put_text(json, "expiration", time);
     int64_t left_s = seconds_left(node->expiration_ns, now_ns);
-    return left_s ? v2_put_number(out, "ttl", left_s) : OK;
+    if (left_s)
+        json_put_int(json, "ttl", left_s);
 }
 
-err v2_put_node_end(struct buf *out, const struct v2_node *node)
+void v2_put_node_end(struct json_writer *json, const struct v2_node *node)
 {
     if (node->modified)
-        TRY(v2_put_number(out, "modifiedIndex", node->modified));
+        json_put_int(json, "modifiedIndex", node->modified);
     int64_t created = v2_node_created(node);
     if (created)
-        TRY(v2_put_number(out, "createdIndex", created));
-    return buf_append(out, BYTES_LIT("}"));
+        json_put_int(json, "createdIndex", created);
+    json_end_object(json);
+}
+
+struct json_writer v2_begin_event(struct buf *out, enum v2_action action)
+{
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "action", v2_action_name(action));
+    return json;
+}
+
+err v2_end_event(struct json_writer *json)
+{
+    json_end_object(json);
+    return json_end_line(json);
 }
 
 err v2_put_action(struct buf *out, enum v2_action action)
 {
-    return buf_printf(out, "{\"action\":\"%s\"}\n", v2_action_name(action));
+    struct json_writer json = v2_begin_event(out, action);
+    return v2_end_event(&json);
 }
 
 err v2_put_event(struct buf *out, const struct v2_event *event, int64_t now_ns)
 {
     TRY(buf_reserve(out, 2 * (NODE_BYTES + event->path.len) + event->node.value.len +
                              event->before.value.len));
-    TRY(buf_append(out, BYTES_LIT("{\"action\":\"")));
-    TRY(buf_append(out, bytes_str(v2_action_name(event->action))));
-    TRY(buf_append(out, BYTES_LIT("\",\"node\":")));
-    TRY(v2_put_node_begin(out, event->path, &event->node, event->has_value, now_ns));
-    TRY(v2_put_node_end(out, &event->node));
+    struct json_writer json = v2_begin_event(out, event->action);
+    v2_put_node_begin(&json, "node", event->path, &event->node, event->has_value, now_ns);
+    v2_put_node_end(&json, &event->node);
     if (event->has_before) {
-        TRY(buf_append(out, BYTES_LIT(",\"prevNode\":")));
-        TRY(v2_put_node_begin(out, event->path, &event->before, true, now_ns));
-        TRY(v2_put_node_end(out, &event->before));
+        v2_put_node_begin(&json, "prevNode", event->path, &event->before, true, now_ns);
+        v2_put_node_end(&json, &event->before);
     }
-    return buf_append(out, BYTES_LIT("}\n"));
+    return v2_end_event(&json);
 }
 
 /* ── Answers ────────────────────────────────────────────────────────────────────────────────── */
@@ -231,13 +210,15 @@ static const struct {
 
 static err put_error(struct buf *out, struct v2_refusal refusal, int64_t index)
 {
-    TRY(buf_printf(out, "{\"errorCode\":%u,\"message\":\"%s\"", errors[refusal.error].code,
-                   errors[refusal.error].text));
-    if (refusal.cause && refusal.cause[0]) {
-        TRY(buf_append(out, BYTES_LIT(",\"cause\":")));
-        TRY(wire_json_write_decoded_string(bytes_str(refusal.cause), WIRE_JSON_GO, out));
-    }
-    return buf_printf(out, ",\"index\":%lld}\n", (long long)index);
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "errorCode", errors[refusal.error].code);
+    json_put_text(&json, "message", errors[refusal.error].text);
+    if (refusal.cause && refusal.cause[0])
+        json_put_decoded(&json, "cause", bytes_str(refusal.cause));
+    json_put_int(&json, "index", index);
+    json_end_object(&json);
+    return json_end_line(&json);
 }
 
 void v2_refuse(struct request *request, struct v2_refusal refusal, int64_t index)

@@ -13,41 +13,41 @@
 #include "v2/guard.h"
 #include "v2/reply.h"
 #include "v2/v2.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #define BODY_BYTES_MAX (64U << 10)
 #define PREFIX         BYTES_LIT("/v2/members")
 
 /* ── Answers ────────────────────────────────────────────────────────────────────────────────── */
 
-static err put_urls(struct buf *out, const char *name, const struct text_list *urls)
+static void put_fields(struct json_writer *json, const struct member *member)
 {
-    TRY(buf_printf(out, ",\"%s\":[", name));
-    for (size_t i = 0; i < urls->count; i++) {
-        TRY(buf_append(out, i ? BYTES_LIT(",") : BYTES_NONE));
-        TRY(wire_json_write_string(bytes_str(urls->items[i]), WIRE_JSON_GO, out));
-    }
-    return buf_append(out, BYTES_LIT("]"));
+    char id[ID_TEXT_MAX];
+    json_begin_object(json, NULL);
+    json_put_text(json, "id", id_text(member->id, id));
+    json_put_text(json, "name", member->name);
+    json_put_texts(json, "peerURLs", member->peer_urls.items, member->peer_urls.count);
+    json_put_texts(json, "clientURLs", member->client_urls.items, member->client_urls.count);
+    json_end_object(json);
 }
 
 static err put_member(struct buf *out, const struct member *member)
 {
-    char id[ID_TEXT_MAX];
-    TRY(buf_printf(out, "{\"id\":\"%s\",\"name\":", id_text(member->id, id)));
-    TRY(wire_json_write_string(bytes_str(member->name), WIRE_JSON_GO, out));
-    TRY(put_urls(out, "peerURLs", &member->peer_urls));
-    TRY(put_urls(out, "clientURLs", &member->client_urls));
-    return buf_append(out, BYTES_LIT("}"));
+    struct json_writer json = json_writer_of(out);
+    put_fields(&json, member);
+    return json.failure;
 }
 
 static err put_members(struct buf *out, const struct membership *members)
 {
-    TRY(buf_append(out, BYTES_LIT("{\"members\":[")));
-    for (size_t i = 0; i < members->count; i++) {
-        TRY(buf_append(out, i ? BYTES_LIT(",") : BYTES_NONE));
-        TRY(put_member(out, &members->members[i]));
-    }
-    return buf_append(out, BYTES_LIT("]}\n"));
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_begin_array(&json, "members");
+    for (size_t i = 0; i < members->count; i++)
+        put_fields(&json, &members->members[i]);
+    json_end_array(&json);
+    json_end_object(&json);
+    return json_end_line(&json);
 }
 
 static void answer_member(struct request *request, unsigned status, const struct member *member)

@@ -10,6 +10,7 @@
 #include "mvcc/range.h"
 #include "v2/parking.h"
 #include "v2/tree.h"
+#include "wire/json_writer.h"
 
 #include <stdlib.h>
 
@@ -36,7 +37,8 @@ struct listing {
     struct mvcc_range range;
     struct bytes end;
     struct buf out, key; /* key: of the innermost open directory */
-    struct buf from;     /* where the range begins */
+    struct json_writer json;
+    struct buf from; /* where the range begins */
     struct arena scratch;
     unsigned depth;
     struct open_dir open[V2_PARTS_MAX + 1];
@@ -65,15 +67,14 @@ static void listing_seek(struct listing *self)
     mvcc_range_init(&self->range, &options, self->pin.seq);
 }
 
-static err close_dir(struct listing *self)
+static void close_dir(struct listing *self)
 {
     struct open_dir *dir = &self->open[--self->depth];
     if (dir->has_nodes)
-        TRY(buf_append(&self->out, BYTES_LIT("]")));
-    TRY(v2_put_node_end(&self->out, &dir->node));
+        json_end_array(&self->json);
+    v2_put_node_end(&self->json, &dir->node);
     if (self->depth)
         self->key.len = self->open[self->depth - 1].key_len;
-    return OK;
 }
 
 /* Is the key below the innermost open directory? The root's key ends with a slash of its own. */
@@ -100,13 +101,16 @@ static err skip_below(struct listing *self, struct bytes key, size_t len)
 static err put_node(struct listing *self, struct bytes key, const struct v2_node *node)
 {
     struct open_dir *parent = &self->open[self->depth - 1];
-    TRY(buf_append(&self->out, parent->has_nodes ? BYTES_LIT(",") : BYTES_LIT(",\"nodes\":[")));
+    if (!parent->has_nodes)
+        json_begin_array(&self->json, "nodes");
     parent->has_nodes = true;
     struct bytes path;
     CHECK(v2_path_of(&self->scratch, key, &path));
-    TRY(v2_put_node_begin(&self->out, path, node, true, self->now_ns));
-    if (!node->dir || !self->recursive)
-        return v2_put_node_end(&self->out, node);
+    v2_put_node_begin(&self->json, NULL, path, node, true, self->now_ns);
+    if (!node->dir || !self->recursive) {
+        v2_put_node_end(&self->json, node);
+        return OK;
+    }
     if (self->depth == V2_PARTS_MAX + 1)
         return ERR_LIMIT;
     self->open[self->depth++] = (struct open_dir){.key_len = key.len, .node = *node};
@@ -120,7 +124,7 @@ static err take_key(struct listing *self, const struct mvcc_view *view, bool *re
     *ret_moved = false;
     struct bytes key = arena_copy(&self->scratch, mvcc_range_key(&self->range));
     while (!is_below(self, key))
-        TRY(close_dir(self));
+        close_dir(self);
     size_t begin =
         self->key.len + (self->key.data[self->key.len - 1] == '/' && self->depth == 1 ? 0 : 1);
     const uint8_t *nul = memchr(key.data + begin, '\0', key.len - begin);
@@ -160,8 +164,8 @@ static err listing_run(struct listing *self, unsigned *budget, bool *ret_done)
     }
     *ret_done = step == MVCC_RANGE_END;
     while (*ret_done && self->depth)
-        TRY(close_dir(self));
-    return *ret_done ? buf_append(&self->out, BYTES_LIT("}\n")) : OK;
+        close_dir(self);
+    return *ret_done ? v2_end_event(&self->json) : self->json.failure;
 }
 
 static void send_piece(struct listing *self, bool is_last)
@@ -237,10 +241,8 @@ static void list_dir(struct request *request, const struct v2_params *params,
     if (place->count == 0)
         node = (struct v2_node){.dir = true};
     self->open[self->depth++] = (struct open_dir){.key_len = key.len, .node = node};
-    if (err_ok(e))
-        e = buf_append(&self->out, BYTES_LIT("{\"action\":\"get\",\"node\":"));
-    if (err_ok(e))
-        e = v2_put_node_begin(&self->out, params->path, &node, false, self->now_ns);
+    self->json = v2_begin_event(&self->out, V2_GET);
+    v2_put_node_begin(&self->json, "node", params->path, &node, false, self->now_ns);
     if (e.code)
         v2_fail(request, err_is(e, ERR_LIMIT) ? ERR_REQUEST_TOO_MANY_REQUESTS : e);
     else if (listing_job(request))

@@ -1,7 +1,7 @@
 #include "v2/reply.h"
 
 #include "state/ids.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 void v2_reply(struct request *request, unsigned status, const char *type, struct bytes body)
 {
@@ -21,18 +21,11 @@ void v2_reply_json(struct request *request, unsigned status, struct buf *body, e
     buf_done(body);
 }
 
-static err put_message(struct buf *out, const char *text)
-{
-    TRY(buf_append(out, BYTES_LIT("{\"message\":")));
-    TRY(wire_json_write_string(bytes_str(text), WIRE_JSON_GO, out));
-    return buf_append(out, BYTES_LIT("}"));
-}
-
 void v2_reply_error(struct request *request, unsigned status, const char *text)
 {
     struct buf body;
     buf_init(&body, (size_t)1 << 20);
-    err e = put_message(&body, text);
+    err e = json_write_pair("message", text, WIRE_JSON_GO, &body);
     v2_reply_json(request, status, &body, e);
 }
 

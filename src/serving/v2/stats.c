@@ -5,7 +5,7 @@
 #include "base/metrics.h"
 #include "peer/statistics.h"
 #include "state/ids.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -94,12 +94,12 @@ static void serve_store(struct request *request, struct bytes request_body)
 {
     struct buf body;
     buf_init(&body, 4096);
-    err e = buf_append(&body, BYTES_LIT("{"));
-    for (unsigned i = 0; i <= V2_WATCHERS && err_ok(e); i++)
-        e = v2_put_number(&body, names[i], metric_read(&counts[i]).value);
-    if (err_ok(e))
-        e = buf_append(&body, BYTES_LIT("}"));
-    answer(request, 200, &body, e);
+    struct json_writer json = json_writer_of(&body);
+    json_begin_object(&json, NULL);
+    for (unsigned i = 0; i <= V2_WATCHERS; i++)
+        json_put_int(&json, names[i], metric_read(&counts[i]).value);
+    json_end_object(&json);
+    answer(request, 200, &body, json.failure);
 }
 
 /* ── /v2/stats/self, /v2/stats/leader ───────────────────────────────────────────────────────── */
@@ -130,13 +130,15 @@ static const char *time_text(time_t seconds, char text[TIME_TEXT_MAX])
 }
 
 /* As in etcd, the rates are left out while they are zero. */
-static err put_appends(const char *prefix, struct append_statistics appends, struct buf *out)
+static void put_appends(struct json_writer *json, enum append_direction way, uint64_t now_ms)
 {
-    TRY(buf_printf(out, ",\"%sAppendRequestCnt\":%" PRIu64, prefix, appends.count));
+    const struct append_statistics appends = statistics_of_appends(way, now_ms);
+    bool sends = way == APPENDS_SENT;
+    json_put_uint(json, sends ? "sendAppendRequestCnt" : "recvAppendRequestCnt", appends.count);
     if (!appends.count_per_s)
-        return OK;
-    return buf_printf(out, ",\"%sPkgRate\":%" PRIu64 ",\"%sBandwidthRate\":%" PRIu64, prefix,
-                      appends.count_per_s, prefix, appends.bytes_per_s);
+        return;
+    json_put_uint(json, sends ? "sendPkgRate" : "recvPkgRate", appends.count_per_s);
+    json_put_uint(json, sends ? "sendBandwidthRate" : "recvBandwidthRate", appends.bytes_per_s);
 }
 
 static err put_self(struct request *request, struct buf *out)
@@ -148,21 +150,25 @@ static err put_self(struct request *request, struct buf *out)
     time_t started = (time_t)read_series("process_start_time_seconds", NULL).value;
     uint64_t up_ms =
         view->leader_id && now_ms > view->leader_since_ms ? now_ms - view->leader_since_ms : 0;
-    TRY(buf_append(out, BYTES_LIT("{\"name\":")));
-    TRY(wire_json_write_string(bytes_str(own ? own->name : ""), WIRE_JSON_GO, out));
-    TRY(buf_printf(out, ",\"startTime\":\"%s\"", time_text(started, since)));
-    TRY(put_appends("recv", statistics_of_appends(APPENDS_RECEIVED, now_ms), out));
-    TRY(put_appends("send", statistics_of_appends(APPENDS_SENT, now_ms), out));
-    return buf_printf(out,
-                      ",\"id\":\"%s\",\"state\":\"%s\",\"leaderInfo\":{\"leader\":\"%s\","
-                      "\"uptime\":\"%llu.%03llus\",\"startTime\":\"%s\"}}",
-                      id_text(view->member_id, id),
-                      view->leader_id == view->member_id ? "StateLeader"
-                      : view->leader_id                  ? "StateFollower"
-                                                         : "StateCandidate",
-                      id_text(view->leader_id, leader), (unsigned long long)(up_ms / 1000),
-                      (unsigned long long)(up_ms % 1000),
-                      time_text((time_t)((clock_wall_ns() / 1000000 - up_ms) / 1000), since));
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "name", own ? own->name : "");
+    json_put_text(&json, "startTime", time_text(started, since));
+    put_appends(&json, APPENDS_RECEIVED, now_ms);
+    put_appends(&json, APPENDS_SENT, now_ms);
+    json_put_text(&json, "id", id_text(view->member_id, id));
+    json_put_text(&json, "state",
+                  view->leader_id == view->member_id ? "StateLeader"
+                  : view->leader_id                  ? "StateFollower"
+                                                     : "StateCandidate");
+    json_begin_object(&json, "leaderInfo");
+    json_put_text(&json, "leader", id_text(view->leader_id, leader));
+    json_put_quoted(&json, "uptime", "%" PRIu64 ".%03" PRIu64 "s", up_ms / 1000, up_ms % 1000);
+    json_put_text(&json, "startTime",
+                  time_text((time_t)((clock_wall_ns() / 1000000 - up_ms) / 1000), since));
+    json_end_object(&json);
+    json_end_object(&json);
+    return json.failure;
 }
 
 static void serve_self(struct request *request, struct bytes request_body)
@@ -173,30 +179,40 @@ static void serve_self(struct request *request, struct bytes request_body)
     answer(request, 200, &body, e);
 }
 
-static err put_follower(struct request *request, uint64_t member_id, struct buf *out)
+static void put_follower(struct request *request, uint64_t member_id, struct json_writer *json)
 {
     char id[ID_TEXT_MAX];
     const char *to = arena_printf(&request->arena, "To=\"%s\"", id_text(member_id, id));
     const struct peer_statistics peer = statistics_of_peer(member_id);
     int64_t failures = read_series("etcd_network_peer_sent_failures_total", to).value;
-    return buf_printf(out,
-                      "\"%s\":{\"latency\":{\"current\":%f,\"average\":%f,\"standardDeviation\":%f,"
-                      "\"minimum\":%f,\"maximum\":%f},\"counts\":{\"fail\":%lld,\"success\":%llu}}",
-                      id, peer.current_ms, peer.average_ms, peer.deviation_ms, peer.minimum_ms,
-                      peer.maximum_ms, (long long)failures, (unsigned long long)peer.appends_sent);
+    json_begin_object(json, id);
+    json_begin_object(json, "latency");
+    json_put_number(json, "current", "%f", peer.current_ms);
+    json_put_number(json, "average", "%f", peer.average_ms);
+    json_put_number(json, "standardDeviation", "%f", peer.deviation_ms);
+    json_put_number(json, "minimum", "%f", peer.minimum_ms);
+    json_put_number(json, "maximum", "%f", peer.maximum_ms);
+    json_end_object(json);
+    json_begin_object(json, "counts");
+    json_put_int(json, "fail", failures);
+    json_put_uint(json, "success", peer.appends_sent);
+    json_end_object(json);
+    json_end_object(json);
 }
 
 static err put_leader(struct request *request, const struct replica_view *view, struct buf *out)
 {
     char id[ID_TEXT_MAX];
-    TRY(buf_printf(out, "{\"leader\":\"%s\",\"followers\":{", id_text(view->member_id, id)));
-    for (size_t i = 0, listed = 0; i < view->members->count; i++) {
-        if (view->members->members[i].id == view->member_id)
-            continue;
-        TRY(buf_append(out, listed++ ? BYTES_LIT(",") : BYTES_NONE));
-        TRY(put_follower(request, view->members->members[i].id, out));
-    }
-    return buf_append(out, BYTES_LIT("}}"));
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "leader", id_text(view->member_id, id));
+    json_begin_object(&json, "followers");
+    for (size_t i = 0; i < view->members->count; i++)
+        if (view->members->members[i].id != view->member_id)
+            put_follower(request, view->members->members[i].id, &json);
+    json_end_object(&json);
+    json_end_object(&json);
+    return json.failure;
 }
 
 static void serve_leader(struct request *request, struct bytes request_body)

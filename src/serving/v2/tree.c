@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "state/members_v2.h"
 #include "state/request.h"
+#include "wire/json_writer.h"
 
 /* Above V2_STORE_BYTES_MAX a tree cannot be sent to another member any more. */
 #define LIST_BYTES_MAX (2 * V2_STORE_BYTES_MAX)
@@ -60,34 +61,38 @@ struct listing {
     int64_t now_ns;
     struct arena scratch;
     struct buf out;
+    struct json_writer json;
 };
 
 /* The recursion ends at V2_TREE_DEPTH_MAX. */
-static err put_node(struct listing *self, const struct v2_tree_node *from, bool with_children)
+static void put_node(struct listing *self, const char *name, const struct v2_tree_node *from,
+                     bool with_children)
 {
     AUTO(buf_done) struct buf at = {0};
     const struct v2_node node = v2_node_of_tree(from);
     struct v2_tree_node child;
     unsigned count = 0;
     arena_reset(&self->scratch);
-    TRY(v2_put_node_begin(&self->out, client_path(from->path, &self->scratch), &node, true,
-                          self->now_ns));
-    while (from->dir && with_children && v2_tree_next_child(self->view, from->path, &at, &child)) {
+    v2_put_node_begin(&self->json, name, client_path(from->path, &self->scratch), &node, true,
+                      self->now_ns);
+    while (from->dir && with_children && err_ok(self->json.failure) &&
+           v2_tree_next_child(self->view, from->path, &at, &child)) {
         if (bytes_has_prefix(bytes_skip(child.path, from->path.len), BYTES_LIT("/_")))
             continue;
-        TRY(buf_append(&self->out, count++ ? BYTES_LIT(",") : BYTES_LIT(",\"nodes\":[")));
-        TRY(put_node(self, &child, self->recursive));
+        if (count++ == 0)
+            json_begin_array(&self->json, "nodes");
+        put_node(self, NULL, &child, self->recursive);
     }
     if (count)
-        TRY(buf_append(&self->out, BYTES_LIT("]")));
-    return v2_put_node_end(&self->out, &node);
+        json_end_array(&self->json);
+    v2_put_node_end(&self->json, &node);
 }
 
 static err put_answer(struct listing *self, const struct v2_tree_node *node)
 {
-    TRY(buf_append(&self->out, BYTES_LIT("{\"action\":\"get\",\"node\":")));
-    TRY(put_node(self, node, true));
-    return buf_append(&self->out, BYTES_LIT("}\n"));
+    self->json = v2_begin_event(&self->out, V2_GET);
+    put_node(self, "node", node, true);
+    return v2_end_event(&self->json);
 }
 
 void v2_tree_get(struct request *request, const struct v2_params *params)

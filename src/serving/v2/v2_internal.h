@@ -6,6 +6,7 @@
 #include "v2/guard.h"
 #include "v2/home.h"
 #include "v2/v2.h"
+#include "wire/json_writer.h"
 
 /* ── Errors: code, HTTP status, message ─────────────────────────────────────────────────────── */
 
@@ -146,12 +147,13 @@ err v2_event_decode(struct bytes stored, int64_t index, struct v2_event *ret_eve
 err v2_put_event(struct buf *out, const struct v2_event *event, int64_t now_ns);
 /* {"action":…} alone. */
 err v2_put_action(struct buf *out, enum v2_action action);
-/* A field of the object that is open. The name needs no escapes. */
-err v2_put_number(struct buf *out, const char *name, int64_t number);
-/* The fields of a node but for the closing brace and the nodes in it; key "" is left out. */
-err v2_put_node_begin(struct buf *out, struct bytes path, const struct v2_node *node,
-                      bool with_value, int64_t now_ns);
-err v2_put_node_end(struct buf *out, const struct v2_node *node);
+/* An event up to its action, and its end. Fails: ERR_LIMIT. */
+struct json_writer v2_begin_event(struct buf *out, enum v2_action action);
+err v2_end_event(struct json_writer *json);
+/* The fields of a node that precede the nodes in it, and the rest; key "" is left out. */
+void v2_put_node_begin(struct json_writer *json, const char *name, struct bytes path,
+                       const struct v2_node *node, bool with_value, int64_t now_ns);
+void v2_put_node_end(struct json_writer *json, const struct v2_node *node);
 
 /* Head of an answer of /v2/keys. */
 void v2_answer_begin(struct request *request, unsigned status, int64_t index, uint64_t length);

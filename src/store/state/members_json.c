@@ -1,83 +1,76 @@
 #include "state/members.h"
 
-#include "wire/json.h"
 #include "wire/json_tree.h"
-
-#include <inttypes.h>
+#include "wire/json_writer.h"
 
 #define JSON_DEPTH_MAX 8
 #define JSON_BYTES_MAX (1u << 20)
 
-static err put_text(struct buf *out, const char *text)
+static void put_attributes(struct json_writer *json, const struct member *self)
 {
-    return buf_append(out, bytes_str(text));
-}
-
-static err put_list(struct buf *out, struct text_list list)
-{
-    TRY(put_text(out, "["));
-    for (size_t i = 0; i < list.count; i++) {
-        if (i)
-            TRY(put_text(out, ","));
-        TRY(wire_json_write_string(bytes_str(list.items[i]), WIRE_JSON_GO, out));
-    }
-    return put_text(out, "]");
+    if (self->name && self->name[0])
+        json_put_text(json, "name", self->name);
+    if (self->client_urls.count)
+        json_put_texts(json, "clientURLs", self->client_urls.items, self->client_urls.count);
 }
 
 err member_put_json(const struct member *self, struct buf *out)
 {
-    TRY(buf_printf(out, "{\"id\":%" PRIu64 ",\"peerURLs\":", self->id));
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "id", self->id);
     if (self->peer_urls.count)
-        TRY(put_list(out, self->peer_urls));
+        json_put_texts(&json, "peerURLs", self->peer_urls.items, self->peer_urls.count);
     else
-        TRY(put_text(out, "null"));
+        json_put_null(&json, "peerURLs");
     if (self->learner)
-        TRY(put_text(out, ",\"isLearner\":true"));
-    if (self->name && self->name[0]) {
-        TRY(put_text(out, ",\"name\":"));
-        TRY(wire_json_write_string(bytes_str(self->name), WIRE_JSON_GO, out));
-    }
-    if (self->client_urls.count) {
-        TRY(put_text(out, ",\"clientURLs\":"));
-        TRY(put_list(out, self->client_urls));
-    }
-    return put_text(out, "}");
+        json_put_bool(&json, "isLearner", true);
+    put_attributes(&json, self);
+    json_end_object(&json);
+    return json.failure;
 }
 
 err member_put_raft_attributes_json(const struct member *self, struct buf *out)
 {
-    TRY(put_text(out, "{\"peerURLs\":"));
-    TRY(put_list(out, self->peer_urls));
-    return put_text(out, self->learner ? ",\"isLearner\":true}" : "}");
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_texts(&json, "peerURLs", self->peer_urls.items, self->peer_urls.count);
+    if (self->learner)
+        json_put_bool(&json, "isLearner", true);
+    json_end_object(&json);
+    return json.failure;
 }
 
 err member_put_attributes_json(const struct member *self, struct buf *out)
 {
-    TRY(put_text(out, "{"));
-    bool named = self->name && self->name[0];
-    if (named) {
-        TRY(put_text(out, "\"name\":"));
-        TRY(wire_json_write_string(bytes_str(self->name), WIRE_JSON_GO, out));
-    }
-    if (self->client_urls.count) {
-        TRY(put_text(out, named ? ",\"clientURLs\":" : "\"clientURLs\":"));
-        TRY(put_list(out, self->client_urls));
-    }
-    return put_text(out, "}");
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    put_attributes(&json, self);
+    json_end_object(&json);
+    return json.failure;
 }
 
 err member_put_promotion_json(uint64_t id, struct buf *out)
 {
-    return buf_printf(out, "{\"id\":%" PRIu64 ",\"peerURLs\":null,\"isPromote\":true}", id);
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "id", id);
+    json_put_null(&json, "peerURLs");
+    json_put_bool(&json, "isPromote", true);
+    json_end_object(&json);
+    return json.failure;
 }
 
 err downgrade_put_json(struct cluster_version target, struct buf *out)
 {
     char text[CLUSTER_VERSION_TEXT_MAX];
     bool enabled = target.major != 0;
-    return buf_printf(out, "{\"target-version\":\"%s\",\"enabled\":%s}",
-                      enabled ? cluster_version_text(target, text) : "",
-                      enabled ? "true" : "false");
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "target-version", enabled ? cluster_version_text(target, text) : "");
+    json_put_bool(&json, "enabled", enabled);
+    json_end_object(&json);
+    return json.failure;
 }
 
 /* In all of these, a value that is absent or null leaves the field as it is. */

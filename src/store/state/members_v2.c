@@ -5,10 +5,9 @@
 #include "state/v2_history_json.h"
 #include "state/v2_tree.h"
 #include "wire/decode.h"
-#include "wire/json.h"
 #include "wire/json_tree.h"
+#include "wire/json_writer.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #define JSON_DEPTH_MAX  (2 * V2_TREE_DEPTH_MAX + 8)
@@ -19,140 +18,142 @@
 
 /* ── Writing ────────────────────────────────────────────────────────────────────────────────── */
 
-static err put_text(struct buf *out, const char *text)
+/* Writes a whole key, or a directory up to its children. Its name has been written. */
+static void put_fields(struct json_writer *json, struct bytes path, const struct v2_tree_node *node)
 {
-    return buf_append(out, bytes_str(text));
+    char expiration[TIME_TEXT_BYTES] = NEVER;
+    if (node->expiration_ns)
+        (void)time_text_format((uint64_t)node->expiration_ns, expiration);
+    json_begin_object(json, NULL);
+    json_put_string(json, "Path", path);
+    json_put_uint(json, "CreatedIndex", node->created);
+    json_put_uint(json, "ModifiedIndex", node->modified);
+    json_put_text(json, "ExpireTime", expiration);
+    json_put_string(json, "Value", node->value);
+    if (node->dir) {
+        json_begin_object(json, "Children");
+        return;
+    }
+    json_put_null(json, "Children");
+    json_end_object(json);
 }
 
-/* Writes a whole key or, if `value` is NULL, a directory up to its children. */
-static err put_node(struct buf *out, const char *name, const char *path, const char *value)
+static void end_dir(struct json_writer *json)
 {
-    TRY(buf_printf(out, "\"%s\":", name));
-    TRY(buf_printf(out, "{\"Path\":\"%s\",\"CreatedIndex\":0,\"ModifiedIndex\":0,", path));
-    TRY(put_text(out, "\"ExpireTime\":\"" NEVER "\",\"Value\":"));
-    TRY(wire_json_write_string(bytes_str(value ? value : ""), WIRE_JSON_GO, out));
-    return put_text(out, value ? ",\"Children\":null}" : ",\"Children\":{");
+    json_end_object(json);
+    json_end_object(json);
 }
 
-static err put_member(struct buf *out, const struct member *member)
+/* A directory if `value` is NULL. */
+static void put_node(struct json_writer *json, const char *name, const char *path,
+                     const char *value)
+{
+    json_put_name(json, bytes_str(name));
+    put_fields(json, bytes_str(path),
+               &(struct v2_tree_node){.value = bytes_str(value ?: ""), .dir = !value});
+}
+
+static err put_member(struct json_writer *json, const struct member *member)
 {
     char id[ID_TEXT_MAX], path[96];
     struct buf value AUTO(buf_done);
     buf_init(&value, VALUE_BYTES_MAX);
     snprintf(path, sizeof(path), "/0/members/%s", id_text(member->id, id));
-    TRY(put_node(out, id, path, NULL));
+    put_node(json, id, path, NULL);
     if (member->name[0]) {
         TRY(member_put_attributes_json(member, &value));
         TRY(buf_append(&value, bytes_of("", 1)));
         snprintf(path, sizeof(path), "/0/members/%s/attributes", id);
-        TRY(put_node(out, "attributes", path, (const char *)value.data));
-        TRY(put_text(out, ","));
+        put_node(json, "attributes", path, (const char *)value.data);
         buf_clear(&value);
     }
     TRY(member_put_raft_attributes_json(member, &value));
     TRY(buf_append(&value, bytes_of("", 1)));
     snprintf(path, sizeof(path), "/0/members/%s/raftAttributes", id);
-    TRY(put_node(out, "raftAttributes", path, (const char *)value.data));
-    return put_text(out, "}}");
+    put_node(json, "raftAttributes", path, (const char *)value.data);
+    end_dir(json);
+    return OK;
 }
 
-static err put_cluster(const struct membership *self, struct buf *out)
+static err put_cluster(const struct membership *self, struct json_writer *json)
 {
-    TRY(put_node(out, "0", "/0", NULL));
-    TRY(put_node(out, "members", "/0/members", NULL));
-    for (size_t i = 0; i < self->count; i++) {
-        if (i)
-            TRY(put_text(out, ","));
-        TRY(put_member(out, &self->members[i]));
-    }
-    TRY(put_text(out, "}}"));
+    put_node(json, "0", "/0", NULL);
+    put_node(json, "members", "/0/members", NULL);
+    for (size_t i = 0; i < self->count; i++)
+        TRY(put_member(json, &self->members[i]));
+    end_dir(json);
     if (self->removed_count) {
-        TRY(put_text(out, ","));
-        TRY(put_node(out, "removed_members", "/0/removed_members", NULL));
+        put_node(json, "removed_members", "/0/removed_members", NULL);
         for (size_t i = 0; i < self->removed_count; i++) {
             char id[ID_TEXT_MAX], path[96];
             snprintf(path, sizeof(path), "/0/removed_members/%s", id_text(self->removed[i], id));
-            if (i)
-                TRY(put_text(out, ","));
-            TRY(put_node(out, id, path, ""));
+            put_node(json, id, path, "");
         }
-        TRY(put_text(out, "}}"));
+        end_dir(json);
     }
     if (self->version.major) {
         char version[CLUSTER_VERSION_TEXT_MAX];
-        TRY(put_text(out, ","));
-        TRY(put_node(out, "version", "/0/version", cluster_version_text(self->version, version)));
+        put_node(json, "version", "/0/version", cluster_version_text(self->version, version));
     }
-    return put_text(out, "}}");
+    end_dir(json);
+    return OK;
 }
 
-/* Up to its children, or to the end of a file. */
-static err put_tree_node(const struct v2_tree_node *node, struct buf *out)
+static void put_tree_node(const struct v2_tree_node *node, struct json_writer *json)
 {
     struct arena arena AUTO(arena_done);
     arena_init(&arena, 256);
     const char *path = arena_copy_str(&arena, node->path);
-    char expiration[TIME_TEXT_BYTES] = NEVER;
-    if (node->expiration_ns)
-        (void)time_text_format((uint64_t)node->expiration_ns, expiration);
-    if (out->data[out->len - 1] != '{')
-        TRY(put_text(out, ","));
-    TRY(wire_json_write_string(wire_string_bytes(&arena, strrchr(path, '/') + 1), WIRE_JSON_GO,
-                               out));
-    TRY(put_text(out, ":{\"Path\":"));
-    TRY(wire_json_write_string(wire_string_bytes(&arena, path), WIRE_JSON_GO, out));
-    TRY(buf_printf(out, ",\"CreatedIndex\":%" PRIu64 ",\"ModifiedIndex\":%" PRIu64, node->created,
-                   node->modified));
-    TRY(buf_printf(out, ",\"ExpireTime\":\"%s\",\"Value\":", expiration));
-    TRY(wire_json_write_string(node->value, WIRE_JSON_GO, out));
-    return put_text(out, node->dir ? ",\"Children\":{" : ",\"Children\":null}");
+    json_put_name(json, wire_string_bytes(&arena, strrchr(path, '/') + 1));
+    put_fields(json, wire_string_bytes(&arena, path), node);
 }
 
 /* The root's children from /1 on, and the end of the root. */
-static err put_tree(const struct mvcc_view *tree, struct buf *out)
+static void put_tree(const struct mvcc_view *tree, struct json_writer *json)
 {
     AUTO(buf_done) struct buf at = {0};
     struct v2_tree_node node;
-    TRY(put_node(out, "1", V2_TREE_CLIENTS, NULL));
+    put_node(json, "1", V2_TREE_CLIENTS, NULL);
     size_t open_dirs = 2;
-    while (tree && v2_tree_next(tree, BYTES_NONE, &at, &node)) {
+    while (tree && err_ok(json->failure) && v2_tree_next(tree, BYTES_NONE, &at, &node)) {
         size_t parents = 0;
         for (size_t i = 0; i < node.path.len; i++)
             parents += node.path.data[i] == '/';
         for (; open_dirs > parents; open_dirs--)
-            TRY(put_text(out, "}}"));
-        TRY(put_tree_node(&node, out));
+            end_dir(json);
+        put_tree_node(&node, json);
         open_dirs += node.dir;
     }
     for (; open_dirs > 0; open_dirs--)
-        TRY(put_text(out, "}}"));
-    return OK;
+        end_dir(json);
 }
 
 err membership_put_v2_store(const struct membership *self, const struct mvcc_view *tree,
                             struct buf *out)
 {
-    TRY(put_text(out, "{"));
-    TRY(put_node(out, "Root", "/", NULL));
-    TRY(put_cluster(self, out));
-    TRY(put_text(out, ","));
+    static const char stats[] =
+        "{\"getsSuccess\":0,\"getsFail\":0,\"setsSuccess\":0,\"setsFail\":0,"
+        "\"deleteSuccess\":0,\"deleteFail\":0,\"updateSuccess\":0,\"updateFail\":0,"
+        "\"createSuccess\":0,\"createFail\":0,\"compareAndSwapSuccess\":0,"
+        "\"compareAndSwapFail\":0,\"compareAndDeleteSuccess\":0,"
+        "\"compareAndDeleteFail\":0,\"expireCount\":0,\"watchers\":0}";
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    put_node(&json, "Root", "/", NULL);
+    TRY(put_cluster(self, &json));
     if (!v2_tree_is_served(self->version)) {
-        TRY(put_tree(NULL, out));
-        TRY(put_text(out, ","));
-        TRY(put_node(out, "KeptRoot", "/", NULL));
+        put_tree(NULL, &json);
+        put_node(&json, "KeptRoot", "/", NULL);
     }
-    TRY(put_tree(tree, out));
-    TRY(buf_printf(out, ",\"CurrentIndex\":%" PRIu64, tree ? v2_tree_index(tree) : 0));
-    TRY(put_text(out, ",\"WatcherHub\":{\"EventHistory\":"));
-    TRY(v2_history_write_json(tree, out));
-    return put_text(out,
-                    "},\"Stats\":{"
-                    "\"getsSuccess\":0,\"getsFail\":0,\"setsSuccess\":0,\"setsFail\":0,"
-                    "\"deleteSuccess\":0,\"deleteFail\":0,\"updateSuccess\":0,\"updateFail\":0,"
-                    "\"createSuccess\":0,\"createFail\":0,\"compareAndSwapSuccess\":0,"
-                    "\"compareAndSwapFail\":0,\"compareAndDeleteSuccess\":0,"
-                    "\"compareAndDeleteFail\":0,\"expireCount\":0,\"watchers\":0},"
-                    "\"CurrentVersion\":2}");
+    put_tree(tree, &json);
+    json_put_uint(&json, "CurrentIndex", tree ? v2_tree_index(tree) : 0);
+    json_begin_object(&json, "WatcherHub");
+    v2_history_put_json(tree, &json);
+    json_end_object(&json);
+    json_put_raw(&json, "Stats", bytes_str(stats));
+    json_put_int(&json, "CurrentVersion", 2);
+    json_end_object(&json);
+    return json.failure;
 }
 
 /* ── Reading ────────────────────────────────────────────────────────────────────────────────── */

@@ -11,14 +11,13 @@
 #include "state/members_v2.h"
 #include "state/snapshot_stream.h"
 #include "state/v2_tree.h"
+#include "wire/json_writer.h"
 
-#include <inttypes.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define VERSION_TEXT_MAX 32
-#define FACT_BYTES_MAX   4096
 
 /* Sorted by name, which is their order in the file. */
 static const enum mvcc_bucket buckets[] = {
@@ -96,33 +95,27 @@ static void copy_bucket(struct snapshot_source *self, const struct mvcc_view *vi
 }
 
 /* Writes ids for the JSON of ConfState. The membership suffices, since it is never joint. */
-static size_t put_ids(char *text, size_t at, const struct membership *members, bool learners)
+static void put_ids(struct json_writer *json, const struct membership *members, bool learners)
 {
-    bool any = false;
-    for (size_t i = 0; i < members->count; i++) {
-        if (members->members[i].learner != learners)
-            continue;
-        at += (size_t)snprintf(text + at, FACT_BYTES_MAX - at, "%s%" PRIu64,
-                               any        ? ","
-                               : learners ? "\"learners\":["
-                                          : "\"voters\":[",
-                               members->members[i].id);
-        any = true;
-    }
-    if (any)
-        at += (size_t)snprintf(text + at, FACT_BYTES_MAX - at, "],");
-    return at;
+    if (membership_voter_count(members) == (learners ? members->count : 0))
+        return;
+    json_begin_array(json, learners ? "learners" : "voters");
+    for (size_t i = 0; i < members->count; i++)
+        if (members->members[i].learner == learners)
+            json_put_uint(json, NULL, members->members[i].id);
+    json_end_array(json);
 }
 
-static struct bytes conf_state_json(const struct membership *members, char text[FACT_BYTES_MAX])
+static struct bytes conf_state_json(const struct membership *members, struct buf *out)
 {
-    static_assert(MEMBERS_MAX * 21 + 64 < FACT_BYTES_MAX, "ids have at most 20 digits");
-    size_t at = (size_t)snprintf(text, FACT_BYTES_MAX, "{");
-    at = put_ids(text, at, members, false);
-    at = put_ids(text, at, members, true);
-    at += (size_t)snprintf(text + at, FACT_BYTES_MAX - at, "\"auto_leave\":false}");
-    CHECK(at < FACT_BYTES_MAX);
-    return bytes_of(text, at);
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    put_ids(&json, members, false);
+    put_ids(&json, members, true);
+    json_put_bool(&json, "auto_leave", false);
+    json_end_object(&json);
+    CHECK(err_ok(json.failure));
+    return buf_bytes(out);
 }
 
 static err put_v2_tree(struct buf *small, const struct snapshot_moment *moment, struct bytes index)
@@ -141,14 +134,14 @@ static err put_v2_tree(struct buf *small, const struct snapshot_moment *moment, 
 /* Writes the entries of the bucket "meta", sorted by name. */
 static err put_meta(struct snapshot_source *self, const struct snapshot_moment *moment)
 {
-    char conf[FACT_BYTES_MAX];
+    AUTO(buf_done) struct buf conf = {0};
     uint8_t index[8], term[8];
     struct bytes version;
     bytes_put_be64(index, self->index);
     bytes_put_be64(term, self->term);
     struct buf *small = &self->small;
     small_add(small, MVCC_BUCKET_META, BYTES_LIT("confState"),
-              conf_state_json(moment->members, conf));
+              conf_state_json(moment->members, &conf));
     small_add(small, MVCC_BUCKET_META, BYTES_LIT("consistent_index"), bytes_of(index, 8));
     if (moment->view->compact_revision >= 0) {
         uint8_t room[REVISION_KEY_BYTES_MAX];

@@ -1,8 +1,8 @@
 #include "state/v2_account.h"
 
 #include "base/check.h"
-#include "wire/json.h"
 #include "wire/json_scan.h"
+#include "wire/json_writer.h"
 
 #define JSON_DEPTH_MAX 16
 
@@ -120,35 +120,42 @@ err v2_account_parse(enum v2_account_kind kind, struct bytes json, struct arena 
     return OK;
 }
 
-static err write_text(const char *before, const char *text, struct buf *out)
+static void put_names(struct json_writer *json, const char *name, struct v2_names names)
 {
-    TRY(buf_append(out, bytes_str(before)));
-    return wire_json_write_decoded_string(bytes_str(text), WIRE_JSON_GO, out);
+    if (!names.items) {
+        json_put_null(json, name);
+        return;
+    }
+    json_begin_array(json, name);
+    for (size_t i = 0; i < names.count; i++)
+        json_put_decoded(json, NULL, bytes_str(names.items[i]));
+    json_end_array(json);
 }
 
-static err write_names(const char *before, struct v2_names names, struct buf *out)
+void v2_account_put(const struct v2_account *self, struct json_writer *json)
 {
-    if (!names.items)
-        return buf_printf(out, "%snull", before);
-    TRY(buf_printf(out, "%s[", before));
-    for (size_t i = 0; i < names.count; i++)
-        TRY(write_text(i ? "," : "", names.items[i], out));
-    return buf_printf(out, "]");
+    json_begin_object(json, NULL);
+    json_put_decoded(json, self->kind == V2_ROLE ? "role" : "user", bytes_str(self->name));
+    if (self->kind == V2_ROLE) {
+        json_begin_object(json, "permissions");
+        json_begin_object(json, "kv");
+        put_names(json, "read", self->held[V2_READ]);
+        put_names(json, "write", self->held[V2_WRITE]);
+        json_end_object(json);
+        json_end_object(json);
+    } else {
+        if (self->password)
+            json_put_decoded(json, "password", bytes_str(self->password));
+        put_names(json, "roles", self->held[V2_ROLES]);
+    }
+    json_end_object(json);
 }
 
 err v2_account_write(const struct v2_account *self, struct buf *out)
 {
-    if (self->kind == V2_ROLE) {
-        TRY(write_text("{\"role\":", self->name, out));
-        TRY(write_names(",\"permissions\":{\"kv\":{\"read\":", self->held[V2_READ], out));
-        TRY(write_names(",\"write\":", self->held[V2_WRITE], out));
-        return buf_printf(out, "}}}");
-    }
-    TRY(write_text("{\"user\":", self->name, out));
-    if (self->password)
-        TRY(write_text(",\"password\":", self->password, out));
-    TRY(write_names(",\"roles\":", self->held[V2_ROLES], out));
-    return buf_printf(out, "}");
+    struct json_writer json = json_writer_of(out);
+    v2_account_put(self, &json);
+    return json.failure;
 }
 
 /* ---- the store -------------------------------------------------------------------------- */

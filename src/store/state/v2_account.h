@@ -15,6 +15,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "state/v2_tree.h"
+#include "wire/json_writer.h"
 
 #define V2_ACCOUNT_PREFIX    "\0v2/\0"
 #define V2_ENABLED_KEY       BYTES_LIT(V2_ACCOUNT_PREFIX "enabled")
@@ -48,6 +49,8 @@ err v2_account_parse(enum v2_account_kind kind, struct bytes json, struct arena 
                      struct v2_account *ret_account);
 /* Appends name, password and `held` as JSON. Fails: ERR_LIMIT. */
 err v2_account_write(const struct v2_account *self, struct buf *out);
+/* The same, as an item of a list. */
+void v2_account_put(const struct v2_account *self, struct json_writer *json);
 /* Gives the user root the role root, which that user cannot lose. */
 void v2_account_complete(struct v2_account *self, struct arena *arena);
 /* A role that may read and write every path. */

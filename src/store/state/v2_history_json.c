@@ -3,70 +3,82 @@
 #include "base/time_text.h"
 #include "state/v2_history.h"
 #include "wire/decode.h"
-#include "wire/json.h"
-
-#include <inttypes.h>
+#include "wire/json_writer.h"
 
 /* ── Writing ────────────────────────────────────────────────────────────────────────────────── */
 
-static err write_node(const char *name, const struct v2_tree_node *node, bool has_value,
-                      struct buf *out)
+static void put_node(const char *name, const struct v2_tree_node *node, bool has_value,
+                     struct json_writer *json)
 {
     char expiration[TIME_TEXT_BYTES];
-    TRY(buf_printf(out, ",\"%s\":{\"key\":", name));
-    TRY(wire_json_write_decoded_string(node->path, WIRE_JSON_GO, out));
-    if (node->dir) {
-        TRY(buf_printf(out, ",\"dir\":true"));
-    } else if (has_value) {
-        TRY(buf_printf(out, ",\"value\":"));
-        TRY(wire_json_write_string(node->value, WIRE_JSON_GO, out));
-    }
+    json_begin_object(json, name);
+    json_put_decoded(json, "key", node->path);
+    if (node->dir)
+        json_put_bool(json, "dir", true);
+    else if (has_value)
+        json_put_string(json, "value", node->value);
     if (node->expiration_ns) {
         (void)time_text_format((uint64_t)node->expiration_ns, expiration);
-        TRY(buf_printf(out, ",\"expiration\":\"%s\"", expiration));
+        json_put_text(json, "expiration", expiration);
     }
-    return buf_printf(out, ",\"modifiedIndex\":%" PRIu64 ",\"createdIndex\":%" PRIu64 "}",
-                      node->modified, node->created);
+    json_put_uint(json, "modifiedIndex", node->modified);
+    json_put_uint(json, "createdIndex", node->created);
+    json_end_object(json);
 }
 
 /* etcd finds an event by its place in the ring. So an index that concerns no client gets one too.
  */
-static err write_event(const struct mvcc_view *tree, uint64_t index, struct buf *out)
+static void put_event(const struct mvcc_view *tree, uint64_t index, struct json_writer *json)
 {
     struct v2_tree_event event;
     if (!v2_history_next(tree, index, &event) || event.node.modified != index)
         event = (struct v2_tree_event){V2_SET, {.path = BYTES_LIT("/0"), .modified = index}};
-    TRY(buf_printf(out, "{\"action\":\"%s\"", v2_action_name(event.action)));
-    TRY(write_node("node", &event.node, !v2_action_removes(event.action), out));
+    json_begin_object(json, NULL);
+    json_put_text(json, "action", v2_action_name(event.action));
+    put_node("node", &event.node, !v2_action_removes(event.action), json);
     if (event.before.modified)
-        TRY(write_node("prevNode", &event.before, true, out));
-    return buf_printf(out, event.refresh ? ",\"refresh\":true}" : "}");
+        put_node("prevNode", &event.before, true, json);
+    if (event.refresh)
+        json_put_bool(json, "refresh", true);
+    json_end_object(json);
 }
 
 /* etcd writes into the ring that it loads, so the ring must have its declared length. */
-static err write_ring(const struct mvcc_view *tree, uint64_t last, unsigned count, struct buf *out)
+static void put_ring(const struct mvcc_view *tree, uint64_t last, unsigned count,
+                     struct json_writer *json)
 {
     uint64_t first = last ? last - count + 1 : 0;
-    TRY(buf_printf(out, "{\"Queue\":{\"Events\":["));
-    for (unsigned i = 0; i < V2_HISTORY_EVENTS; i++) {
-        TRY(buf_append(out, bytes_str(i ? "," : "")));
-        TRY(i < count ? write_event(tree, first + i, out) : buf_append(out, BYTES_LIT("null")));
-    }
-    TRY(buf_printf(out, "],\"Size\":%u,\"Front\":0,\"Back\":%u,\"Capacity\":%d},", count,
-                   count % V2_HISTORY_EVENTS, V2_HISTORY_EVENTS));
-    return buf_printf(out, "\"StartIndex\":%" PRIu64 ",\"LastIndex\":%" PRIu64 "}", first, last);
+    json_begin_object(json, "EventHistory");
+    json_begin_object(json, "Queue");
+    json_begin_array(json, "Events");
+    for (unsigned i = 0; i < count; i++)
+        put_event(tree, first + i, json);
+    for (unsigned i = count; i < V2_HISTORY_EVENTS; i++)
+        json_put_null(json, NULL);
+    json_end_array(json);
+    json_put_uint(json, "Size", count);
+    json_put_uint(json, "Front", 0);
+    json_put_uint(json, "Back", count % V2_HISTORY_EVENTS);
+    json_put_uint(json, "Capacity", V2_HISTORY_EVENTS);
+    json_end_object(json);
+    json_put_uint(json, "StartIndex", first);
+    json_put_uint(json, "LastIndex", last);
+    json_end_object(json);
 }
 
-err v2_history_write_json(const struct mvcc_view *tree, struct buf *out)
+void v2_history_put_json(const struct mvcc_view *tree, struct json_writer *json)
 {
     uint64_t last = tree ? v2_tree_index(tree) : 0;
     uint64_t known = tree ? last - v2_history_cleared(tree) : 0;
-    size_t before = out->len;
+    const struct json_writer before = *json;
+    const size_t len = json->out->len;
     unsigned count = known < V2_HISTORY_EVENTS ? (unsigned)known : V2_HISTORY_EVENTS;
-    if (err_ok(write_ring(tree, last, count, out)))
-        return OK;
-    out->len = before;
-    return write_ring(tree, last, 0, out);
+    put_ring(tree, last, count, json);
+    if (err_ok(json->failure))
+        return;
+    *json = before;
+    json->out->len = len;
+    put_ring(tree, last, 0, json);
 }
 
 /* ── Reading ────────────────────────────────────────────────────────────────────────────────── */

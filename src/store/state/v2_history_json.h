@@ -9,9 +9,10 @@
 
 #include "mvcc/store.h"
 #include "wire/json_tree.h"
+#include "wire/json_writer.h"
 
-/* Appends the newest events, as far as the buffer's limit allows. `tree` may be NULL.
- * Fails: ERR_LIMIT. */
-err v2_history_write_json(const struct mvcc_view *tree, struct buf *out);
+/* Writes the member "EventHistory", without events if they exceed the buffer's limit. `tree` may be
+ * NULL. */
+void v2_history_put_json(const struct mvcc_view *tree, struct json_writer *json);
 /* After the tree and its index have been loaded. Events that make no sense are left out. */
 void v2_history_load_json(const struct json *history, struct mvcc_store *store);
