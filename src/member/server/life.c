@@ -27,9 +27,7 @@ __attribute__((noreturn)) static void die(const char *what, const char *file, er
          LOG_ERR(e), LOG_STR("way-out", damage_way_out(file, e)), LOG_PROBLEM(problem));
     char reason[SUPERVISOR_STATUS_MAX];
     (void)snprintf(reason, sizeof(reason), "%s %s: %s", what, file ?: "", err_text(e));
-    supervisor_exiting(problem, reason, damage_way_out(file, e));
-    log_done();
-    _exit(1);
+    supervisor_exit(problem, reason, damage_way_out(file, e));
 }
 
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)

@@ -37,9 +37,7 @@ static void exit_beside(struct lone_monitor *self, const struct member *own, con
     const char *reason = lone_store_refusal(self->config.config, own, other_url, &self->arena);
     LOGF("this member must not serve a store of its own", LOG_STR("error", reason),
          LOG_PROBLEM("single-member"));
-    supervisor_exiting(PROBLEM_ID("single-member"), reason, NULL);
-    log_done();
-    _exit(1);
+    supervisor_exit(PROBLEM_ID("single-member"), reason, NULL);
 }
 
 static void go_to_next_host(struct lone_monitor *self)

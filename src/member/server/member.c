@@ -178,16 +178,12 @@ static void view_changed(void *ctx)
     if (view->has_caught_up && membership_is_too_new(view->members)) {
         LOGF("invalid downgrade; server version is lower than determined cluster version",
              LOG_STR("error", REMEDY_TOO_NEW), LOG_PROBLEM("version"));
-        supervisor_exiting(PROBLEM_ID("version"), REMEDY_TOO_NEW, NULL);
-        log_done();
-        _exit(1);
+        supervisor_exit(PROBLEM_ID("version"), REMEDY_TOO_NEW, NULL);
     }
     const char *void_guard = auth_settings_check_view(&self->auth, view);
     if (void_guard) {
         LOGF("failed to start etcd", LOG_STR("error", void_guard), LOG_PROBLEM("start"));
-        supervisor_exiting(PROBLEM_ID("start"), void_guard, NULL);
-        log_done();
-        _exit(1);
+        supervisor_exit(PROBLEM_ID("start"), void_guard, NULL);
     }
     bool was_ready = self->watch.ready, was_full = self->watch.no_space;
     member_metrics_alarms(view);
@@ -570,9 +566,7 @@ static void install(struct member_run *self)
     if (next_life(self, &reason).code) {
         LOGF("the received snapshot cannot be opened", LOG_STR("error", reason),
              LOG_PROBLEM("snapshot-transfer"));
-        supervisor_exiting(PROBLEM_ID("snapshot-transfer"), reason, NULL);
-        log_done();
-        _exit(1);
+        supervisor_exit(PROBLEM_ID("snapshot-transfer"), reason, NULL);
     }
     member_files_set_starting(false);
     ending_restore(&handlers);

@@ -36,10 +36,8 @@ static bool repeats(err e, const char *call, const char *name, unsigned *tries)
     char reason[PATH_MAX + 256];
     (void)snprintf(reason, sizeof(reason), "cannot %s %s: %s; %s", call,
                    name ? name : "a file of the data directory", err_text(e), remedy_of(e));
-    supervisor_exiting(PROBLEM_ID("start"), reason, NULL);
     LOGF("failed to start etcd", LOG_STR("error", reason), LOG_PROBLEM("start"));
-    log_done();
-    _exit(1);
+    supervisor_exit(PROBLEM_ID("start"), reason, NULL);
 }
 
 #define RETURN_REPEATED(what, name, call)       \

@@ -22,9 +22,7 @@ __attribute__((noreturn)) static void exit_for(const struct peer_bridge *self, c
 {
     LOGF("the member cannot go on", LOG_STR("what", what), LOG_STR("file", self->data_dir),
          LOG_ERR(e), LOG_PROBLEM(problem));
-    supervisor_exiting(problem, what, NULL);
-    log_done();
-    _exit(1);
+    supervisor_exit(problem, what, NULL);
 }
 
 static void warn_of_rollback(uint64_t member_id)

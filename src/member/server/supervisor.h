@@ -78,6 +78,8 @@ void supervisor_stopping(struct supervisor *self);
 /* The process's last status: why it exits. Between restarts, `systemctl status` shows no log lines.
  * Any thread, also before supervisor_init. remedy may be NULL. */
 void supervisor_exiting(const char *problem, const char *reason, const char *remedy);
+/* The same; then it flushes the log, and exits with 1 without a clean shutdown. */
+[[noreturn]] void supervisor_exit(const char *problem, const char *reason, const char *remedy);
 /* Extends the start if the process has worked since the last call. The thread's step. */
 void supervisor_extend(struct supervisor *self);
 
