@@ -13,15 +13,10 @@ const struct flag defrag_flags[] = {
 /* The work has no time limit, but a member that is down must not hold up the others for ever. */
 static uint64_t timeout_ms_for(struct ctl *ctl, unsigned index)
 {
-    static const Etcdserverpb__StatusRequest message = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    const struct client_request request = {.method = &client_maintenance_status,
-                                           .message = &message.base,
-                                           .timeout_ms = ctl_timeout_ms(ctl),
-                                           .endpoint = (int)index,
-                                           .arena = &ctl->arena};
     uint64_t timeout_ms = ctl_long_timeout_ms(ctl);
-    bool is_down = timeout_ms == CLIENT_NO_TIMEOUT &&
-                   client_call_wait(ctl->client, &request).status == GRPC_DEADLINE_EXCEEDED;
+    bool is_down =
+        timeout_ms == CLIENT_NO_TIMEOUT &&
+        ctl_ask_status(ctl, (int)index, ctl_timeout_ms(ctl)).status == GRPC_DEADLINE_EXCEEDED;
     return is_down ? ctl_timeout_ms(ctl) : timeout_ms;
 }
 

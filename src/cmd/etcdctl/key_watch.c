@@ -49,14 +49,8 @@ static bool is_too_old(struct ctl *ctl)
         const char *series;
         long first_good_patch;
     } limits[] = {{"3.2.", LONG_MAX}, {"3.3.", LONG_MAX}, {"3.4.", 31}, {"3.5.", 13}};
-    const Etcdserverpb__StatusRequest message = ETCDSERVERPB__STATUS_REQUEST__INIT;
-    const struct client_request request = {.method = &client_maintenance_status,
-                                           .message = &message.base,
-                                           .timeout_ms = ctl_timeout_ms(ctl),
-                                           .endpoint = CLIENT_ANY_ENDPOINT,
-                                           .arena = &ctl->arena};
     const Etcdserverpb__StatusResponse *status =
-        (const void *)client_call_wait(ctl->client, &request).response;
+        (const void *)ctl_ask_status(ctl, CLIENT_ANY_ENDPOINT, ctl_timeout_ms(ctl)).response;
     for (unsigned i = 0; status && i < COUNT(limits); i++) {
         size_t len = strlen(limits[i].series);
         if (strncmp(status->version, limits[i].series, len) == 0)

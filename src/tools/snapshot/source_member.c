@@ -21,16 +21,13 @@ static struct client_result ask(struct ctl *ctl, const struct client_method *met
                                                                   .arena = &ctl->arena});
 }
 
-static const Etcdserverpb__StatusRequest status_request = ETCDSERVERPB__STATUS_REQUEST__INIT;
-
 /* NULL if it does not answer. */
 static const Etcdserverpb__StatusResponse *status_of(struct ctl *ctl, const char *const *endpoint)
 {
     if (ctl_connect(ctl, (struct strings){endpoint, 1}))
         return NULL;
     const Etcdserverpb__StatusResponse *status =
-        (const void *)ask(ctl, &client_maintenance_status, &status_request.base, STATUS_TIMEOUT_MS)
-            .response;
+        (const void *)ctl_ask_status(ctl, CLIENT_ANY_ENDPOINT, STATUS_TIMEOUT_MS).response;
     return status && status->header ? status : NULL;
 }
 
@@ -130,8 +127,7 @@ static const char *check_one(struct ctl *ctl, const char *path)
     if (timeout_ms == CLIENT_NO_TIMEOUT)
         ctl_tell_outages(ctl);
     for (unsigned polls = 0;; polls++) {
-        const struct client_result result =
-            ask(ctl, &client_maintenance_status, &status_request.base, timeout_ms);
+        const struct client_result result = ctl_ask_status(ctl, CLIENT_ANY_ENDPOINT, timeout_ms);
         const Etcdserverpb__StatusResponse *status = (const void *)result.response;
         if (!status && result.local)
             return ctl_failure(ctl, &client_maintenance_status, CLIENT_ANY_ENDPOINT, &result);

@@ -9,6 +9,7 @@
 #include "cli/text.h"
 #include "cli/version.h"
 #include "client/follow.h"
+#include "etcdserverpb.pb-c.h"
 #include "tool/prompt.h"
 #include "tool/srv_endpoints.h"
 #include "tool/tool_log.h"
@@ -454,6 +455,17 @@ int ctl_call(struct ctl *self, const struct client_method *method, const Protobu
         .endpoint = CLIENT_ANY_ENDPOINT,
     };
     return ctl_request(self, &request, ret_response);
+}
+
+struct client_result ctl_ask_status(struct ctl *self, int endpoint, uint64_t timeout_ms)
+{
+    static const Etcdserverpb__StatusRequest message = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const struct client_request request = {.method = &client_maintenance_status,
+                                           .message = &message.base,
+                                           .timeout_ms = timeout_ms,
+                                           .endpoint = endpoint,
+                                           .arena = &self->arena};
+    return client_call_wait(self->client, &request);
 }
 
 int ctl_call_untimed(struct ctl *self, const struct client_method *method,

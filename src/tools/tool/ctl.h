@@ -106,6 +106,8 @@ int ctl_call_untimed(struct ctl *self, const struct client_method *method,
 /* The same with timeout and else of the request's own; its arena and done are set here. */
 int ctl_request(struct ctl *self, const struct client_request *request,
                 const ProtobufCMessage **ret_response);
+/* Asks one endpoint, or CLIENT_ANY_ENDPOINT, for its Status. Prints nothing. */
+struct client_result ctl_ask_status(struct ctl *self, int endpoint, uint64_t timeout_ms);
 /* The same, but *ret_error is what went wrong, for the caller to say; only its log line is out.
  * Returns CTL_OK, CTL_ERROR, or what a client that cannot be made ends with (has said it). */
 int ctl_try(struct ctl *self, const struct client_request *request,
