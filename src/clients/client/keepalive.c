@@ -27,7 +27,8 @@ struct client_keepalive {
     struct io_timer overdue; /* without an answer all endpoints are asked then */
     struct io_timer end;     /* without an answer it is lost then */
     unsigned call_count, stream_count;
-    struct stream streams[]; /* for any endpoint, then one for each */
+    /* For any endpoint, then one for each. */
+    struct stream streams[] __attribute__((counted_by(stream_count)));
 };
 
 static void stream_open(struct stream *self, uint64_t delay_ms);

@@ -9,7 +9,7 @@ struct peer_blob {
     struct raft_blob blob;
     size_t len;
     size_t cap;
-    uint8_t data[];
+    uint8_t data[] __attribute__((counted_by(cap)));
 };
 
 /* Appends; *self may be NULL (a new one) and may move, so nobody else may refer to it yet.

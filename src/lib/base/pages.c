@@ -23,7 +23,8 @@
 
 struct pages_memo {
     size_t group_count;
-    _Atomic uint64_t groups[]; /* the time of the last look << 32 | one bit for each page */
+    /* The time of the last look << 32 | one bit for each page. */
+    _Atomic uint64_t groups[] __attribute__((counted_by(group_count)));
 };
 
 static unsigned page_shift;

@@ -38,7 +38,7 @@ struct feed_wait {
     struct list node;
     int64_t revision; /* the first that counts */
     size_t path_bytes;
-    uint8_t path[];
+    uint8_t path[] __attribute__((counted_by(path_bytes)));
 };
 
 static struct feed_wait *wait_of(struct list *node)

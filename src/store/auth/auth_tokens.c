@@ -18,7 +18,7 @@ struct token {
     uint8_t key[8]; /* the index of its entry */
     uint8_t secret[AUTH_TOKEN_SECRET_BYTES];
     size_t user_len;
-    uint8_t user[];
+    uint8_t user[] __attribute__((counted_by(user_len)));
 };
 
 /* Each thread reads the clock for itself, so `since_ms` may lie a little ahead. */

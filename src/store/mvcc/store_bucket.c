@@ -17,7 +17,7 @@ struct mvcc_buckets {
 struct bucket_value {
     uint64_t seq;
     size_t len;
-    uint8_t data[];
+    uint8_t data[] __attribute__((counted_by(len)));
 };
 
 /* What a retired item is, in its address's lowest bits. */

@@ -34,7 +34,7 @@ struct slab {
     uint64_t last_seq; /* of the blobs in here */
     size_t used;
     size_t capacity;
-    uint8_t data[];
+    uint8_t data[] __attribute__((counted_by(capacity)));
 };
 
 /* The seqs of a mass deletion. Their slots stay empty, and chunks wholly inside are never made. */
