@@ -39,7 +39,7 @@
  * limit on requests keeps entries far below that unless it was raised. */
 #define WAL_RECORD_BYTES_MAX (129u << 20)
 
-enum wal_type {
+enum wal_type : uint8_t {
     WAL_METADATA = 1,
     WAL_ENTRY = 2,
     WAL_STATE = 3,

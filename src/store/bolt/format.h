@@ -42,7 +42,7 @@
 #define BOLT_VALUE_BYTES_MAX     ((size_t)0x7ffffffe)
 #define BOLT_ELEMENTS_MAX        0xffff /* count is 16 bits */
 
-enum bolt_page_kind {
+enum bolt_page_kind : uint16_t {
     BOLT_BRANCH = 0x01,
     BOLT_LEAF = 0x02,
     BOLT_META = 0x04,

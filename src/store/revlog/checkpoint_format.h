@@ -7,7 +7,7 @@
 #define CHECKPOINT_INFO_BYTES   48
 #define CHECKPOINT_END_BYTES    32
 
-enum checkpoint_kind {
+enum checkpoint_kind : uint8_t {
     CHECKPOINT_INFO = 1,
     CHECKPOINT_SEGMENT = 2,
     CHECKPOINT_HEAD = 3,

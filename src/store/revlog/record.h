@@ -34,7 +34,7 @@
 #define MVCC_BLOB_BYTES_MAX      0x3fffffffu
 #define MVCC_SEQ_MAX             ((UINT64_C(1) << 48) - 1)
 
-enum mvcc_kind {
+enum mvcc_kind : uint8_t {
     MVCC_NONE = 0,      /* zeros: here the log ends */
     MVCC_PUT = 1,       /* blob: the stored mvccpb.KeyValue */
     MVCC_TOMBSTONE = 2, /* blob: a KeyValue with only its key */
@@ -44,7 +44,7 @@ enum mvcc_kind {
 };
 
 /* The small buckets; the names are etcd's. */
-enum mvcc_bucket {
+enum mvcc_bucket : uint8_t {
     MVCC_BUCKET_KEY = 0, /* no small bucket: the changes of keys */
     MVCC_BUCKET_ALARM = 1,
     MVCC_BUCKET_AUTH = 2,

@@ -11,7 +11,7 @@
 #define V2_HISTORY_EVENTS 1000
 
 /* These numbers are stored. */
-enum v2_action {
+enum v2_action : uint8_t {
     V2_GET,
     V2_SET,
     V2_CREATE,

@@ -8,7 +8,7 @@
 
 #define DIGEST_KNOWN (UINT64_C(1) << 32)
 
-enum record_kind {
+enum record_kind : uint8_t {
     RECORD_REVISION = 'R',
     RECORD_PUT = 'P',
     RECORD_DELETE = 'D',
