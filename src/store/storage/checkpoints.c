@@ -26,6 +26,7 @@
  * replays at most about twice those changes. */
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/moves.h"
 #include "storage/storage_internal.h"
 
 #include <inttypes.h>
@@ -110,8 +111,20 @@ bool store_checkpoint_saves_time(const struct storage_store *self)
                                                  self->log_bytes > self->checkpoint_size);
 }
 
+static void move_to(struct store_checkpoint *self, enum store_checkpoint_step step)
+{
+    static const unsigned moves[] = {
+        [CHECKPOINT_IDLE] = MOVE_TO(CHECKPOINT_FILL),
+        [CHECKPOINT_FILL] = MOVE_TO(CHECKPOINT_WAIT) | MOVE_TO(CHECKPOINT_IDLE),
+        [CHECKPOINT_WAIT] = MOVE_TO(CHECKPOINT_IDLE),
+    };
+    DCHECK(move_is_legal(moves, self->step, step));
+    self->step = step;
+}
+
 static void end(struct storage_store *self)
 {
+    move_to(&self->checkpoint, CHECKPOINT_IDLE);
     checkpoint_writer_done(&self->checkpoint.writer);
     io_close(self->fs, self->checkpoint.file.file);
     self->checkpoint = (struct store_checkpoint){0};
@@ -160,7 +173,7 @@ static bool begin(struct storage_store *self)
     /* Rule 1. */
     for (unsigned i = 0; i < self->segment_count; i++)
         checkpoint_writer_segment(&checkpoint->writer, self->segments[i]);
-    checkpoint->step = CHECKPOINT_FILL;
+    move_to(checkpoint, CHECKPOINT_FILL);
     self->log_bytes = self->log_deletions = 0;
     return true;
 }
@@ -191,12 +204,15 @@ static void fill(struct storage_store *self)
     if (!more)
         checkpoint_writer_end(&checkpoint->writer);
     if (put_out(self) && !more)
-        checkpoint->step = CHECKPOINT_WAIT;
+        move_to(checkpoint, CHECKPOINT_WAIT);
 }
 
 static void publish(struct storage_store *self)
 {
     struct store_checkpoint *checkpoint = &self->checkpoint;
+    /* It displaces an older one, and lets deletions go. So it must be whole, and the newest. */
+    CHECK(checkpoint->step == CHECKPOINT_WAIT && checkpoint->writer.out.len == 0);
+    DCHECK(checkpoint->info.seq > self->checkpoint_seqs[0]);
     /* After a crash, no head may name a change that the segments have lost. */
     CHECK(checkpoint->writer.greatest_seq <= self->synced_seq || BUG(checkpoint_ahead_of_log));
     char name[STORE_FILE_NAME_BYTES];

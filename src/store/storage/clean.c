@@ -16,6 +16,7 @@
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/err_system.h"
+#include "base/moves.h"
 #include "base/pages.h"
 #include "storage/storage_internal.h"
 
@@ -36,6 +37,21 @@
  * what lives, and the rest for syncs and checkpoints. */
 #define KEEP_UP_SLICES 4
 #define GROWTH_PART    16 /* writes pay that much once a lagging store has grown by this part */
+
+static void move_to(struct storage_store *self, enum store_clean_step step)
+{
+    static const unsigned moves[] = {
+        [CLEAN_IDLE] = MOVE_TO(CLEAN_SAVE_DEAD) | MOVE_TO(CLEAN_IDLE),
+        [CLEAN_SAVE_DEAD] = MOVE_TO(CLEAN_COPY) | MOVE_TO(CLEAN_IDLE),
+        [CLEAN_COPY] = MOVE_TO(CLEAN_CARRY) | MOVE_TO(CLEAN_IDLE),
+        [CLEAN_CARRY] = MOVE_TO(CLEAN_IDLE),
+    };
+    DCHECK(move_is_legal(moves, self->clean.step, step));
+    DCHECK(!self->clean.writer.segment); /* an unfinished result never outlives its step */
+    /* Before anything is dropped, the dead bits of all older segments have been looked at. */
+    CHECK(step != CLEAN_COPY || self->clean.next == self->clean.plan.first);
+    self->clean.step = step;
+}
 
 /* The segments that may be cleaned: closed by a frame, durable, and never the one that a start
  * would append to. */
@@ -99,7 +115,7 @@ static void ahead_close(struct storage_store *self)
 static void stop(struct storage_store *self, err result)
 {
     ahead_close(self);
-    self->clean.step = CLEAN_IDLE;
+    move_to(self, CLEAN_IDLE);
     self->clean.due = self->clean.borrows = false;
     store_defragment_end(self, result);
 }
@@ -113,7 +129,7 @@ static void no_room(struct storage_store *self)
         return;
     }
     ahead_close(self);
-    self->clean.step = CLEAN_IDLE;
+    move_to(self, CLEAN_IDLE);
     self->clean.borrows = true;
 }
 
@@ -178,7 +194,7 @@ static bool start(struct storage_store *self)
     clean->next = 0;
     clean->floor = self->floor;
     clean->defragmentation = self->defragment.number;
-    clean->step = CLEAN_SAVE_DEAD;
+    move_to(self, CLEAN_SAVE_DEAD);
     return true;
 }
 
@@ -217,7 +233,7 @@ static void save_dead(struct storage_store *self)
     if (clean->is_held)
         stop(self, OK);
     else
-        clean->step = CLEAN_COPY;
+        move_to(self, CLEAN_COPY);
 }
 
 void storage_store_hold_cleaning(struct storage_store *self)
@@ -267,6 +283,11 @@ static err output_publish(struct storage_store *self)
      * would cut off. */
     CHECK(clean->run.done && segment_writer_planned(&clean->writer).len == 0);
     CHECK(name.last <= self->synced_seq);
+    /* It hides exactly its inputs, which are then deleted. */
+    CHECK(name.first == clean->run.inputs[0]->name.first &&
+          name.last == clean->run.inputs[clean->run.count - 1]->name.last);
+    for (unsigned i = 0; i < clean->run.count; i++)
+        CHECK(name.generation > clean->run.inputs[i]->name.generation);
     char seg[SEGMENT_NAME_BYTES], file[SEGMENT_NAME_BYTES];
     TRY(store_row_file_make(self, draft, &name));
     bool has_dead = atomic_load_explicit(&draft->dead->count, memory_order_relaxed) > 0;
@@ -308,7 +329,7 @@ static err output_publish(struct storage_store *self)
     memset(clean->came, 0, sizeof(clean->came));
     clean->carry_row = 0;
     clean->borrows = false;
-    clean->step = CLEAN_CARRY;
+    move_to(self, CLEAN_CARRY);
     store_publish(self, name.first, name.last, result);
     return OK;
 }
@@ -379,7 +400,7 @@ static void read_later(struct storage_store *self, err e)
         store_fatal(self, "read", name, e);
     output_discard(self);
     ahead_close(self);
-    clean->step = CLEAN_IDLE;
+    move_to(self, CLEAN_IDLE);
     clean->retry_ns = store_now_ns(self) + READ_RETRY_NS;
 }
 
@@ -417,7 +438,7 @@ void store_clean_inputs_free(struct storage_store *self)
     struct store_clean *clean = &self->clean;
     if (clean->step != CLEAN_CARRY)
         return;
-    clean->step = CLEAN_IDLE; /* so that they are not taken for inputs again */
+    move_to(self, CLEAN_IDLE); /* so that they are not taken for inputs again */
     for (unsigned i = 0; i < clean->run.count; i++)
         if (clean->came[i])
             mailbox_post(&self->released, &store_files_of(clean->run.inputs[i])->node);

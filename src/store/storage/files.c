@@ -1,3 +1,7 @@
+/* The store's files: making, mapping and deleting them. A
+ * segment's files are deleted only when a cleaning has replaced the segment and the
+ * core has released it. A full disk or a lack of descriptors makes the caller try again; any other
+ * error ends the member. */
 #include "base/array.h"
 #include "base/check.h"
 #include "base/err_system.h"
@@ -232,6 +236,8 @@ static bool cleaning_takes(struct storage_store *self, const struct segment *seg
     for (unsigned i = 0; i < clean->run.count; i++) {
         if (clean->run.inputs[i] != segment)
             continue;
+        /* If one counted twice, the inputs would go while a reader still has another. */
+        CHECK(!clean->came[i]);
         clean->came[i] = true;
         clean->came_count++;
         return true;

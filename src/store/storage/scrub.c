@@ -10,6 +10,7 @@
  * Checkpoints and dead bits repeat what is in memory, so the store can mend them by itself. */
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/moves.h"
 #include "storage/storage_internal.h"
 
 #include <stdio.h>
@@ -48,6 +49,15 @@ static err check_blocks(void *ctx, uint64_t offset, struct bytes rest, size_t *r
 
 static void enter(struct store_scrub *self, enum store_scrub_step step)
 {
+    constexpr unsigned onward = MOVE_TO(SCRUB_CHECKPOINT) | MOVE_TO(SCRUB_IDLE);
+    static const unsigned moves[] = {
+        [SCRUB_IDLE] = MOVE_TO(SCRUB_RECORDS) | onward,
+        [SCRUB_RECORDS] = MOVE_TO(SCRUB_ROWS) | MOVE_TO(SCRUB_RECORDS) | onward,
+        [SCRUB_ROWS] = MOVE_TO(SCRUB_DEAD) | MOVE_TO(SCRUB_RECORDS) | onward,
+        [SCRUB_DEAD] = MOVE_TO(SCRUB_RECORDS) | onward,
+        [SCRUB_CHECKPOINT] = onward,
+    };
+    DCHECK(move_is_legal(moves, self->step, step));
     self->step = step;
     self->offset = 0;
     self->failed_reads = 0;
