@@ -69,8 +69,21 @@ void appends_record_received(struct replica *self, const struct raft_snapshot *s
     add_received(append_new(self, NULL, 0), snapshot);
 }
 
+/* The log never takes back a term, a vote or a commit, and replaces no committed entry. */
+static bool keeps_promises(const struct raft_hard_state *old, const struct raft_message *batch)
+{
+    if (batch->entry_count && batch->entries[0].index <= old->commit)
+        return false;
+    if (!batch->term && !batch->vote && !batch->commit)
+        return true;
+    return batch->term >= old->term && batch->commit >= old->commit &&
+           (batch->term > old->term || old->vote == RAFT_NONE || batch->vote == old->vote ||
+            BUG(vote_twice));
+}
+
 void appends_issue(struct replica *self, const struct raft_message *message, bool must_sync)
 {
+    DCHECK(keeps_promises(&self->log.hard_state, message));
     struct append *a = append_new(self, message->entries, message->entry_count);
     own_history_logged(self, message->entries, message->entry_count);
     rollback_logged(self, message->entries, message->entry_count);
@@ -209,12 +222,21 @@ static bool release_cannot_wait(const struct replica *self)
            (first_within_bound(self) > self->appends.released + 1 && !needs_long_log(self));
 }
 
+/* Entries may go only if the durable store holds them, and a record in the log says so. */
+static void release(struct replica *self, struct append *a, uint64_t index)
+{
+    CHECK((index <= self->flush.synced.index && index <= self->appends.snapshot_recorded) ||
+          BUG(log_released_early));
+    DCHECK(self->settings.release_log || BUG(log_released_early));
+    a->out.release_index = self->appends.released = index;
+}
+
 static void release_recorded(struct replica *self)
 {
     uint64_t recorded = self->appends.snapshot_recorded, stored = self->flush.synced.index;
     uint64_t old = releasable(self, recorded < stored ? recorded : stored);
     if (old > self->appends.released)
-        append_new(self, NULL, 0)->out.release_index = self->appends.released = old;
+        release(self, append_new(self, NULL, 0), old);
 }
 
 /* If due, writes a snapshot record at the store's newest durable frame and releases older
@@ -238,13 +260,13 @@ void appends_note_frame(struct replica *self)
     a->out.snapshot_term = self->flush.synced.term;
     a->out.snapshot_conf = &a->snapshot_conf;
     a->out.must_sync = true;
+    DCHECK(index >= self->appends.snapshot_recorded);
     self->appends.snapshot_recorded = index;
     uint64_t old = self->settings.release_log ? releasable(self, index) : 0;
-    CHECK(old <= index);
     if (BUG(log_released_early))
         old = self->applied_index;
     if (old > self->appends.released)
-        a->out.release_index = self->appends.released = old;
+        release(self, a, old);
 }
 
 static void append_finish(struct replica *self, struct append *a)

@@ -109,13 +109,17 @@ bool replica_step_snapshot(struct replica *self, const struct raft_message *mess
 {
     CHECK(message->type == RAFT_MSG_SNAP);
     self->now_ms = now_ms;
-    if (self->snapshots.installing || !message->snapshot || self->stopping)
+    if (self->snapshots.installing || !message->snapshot || !message->snapshot->index ||
+        self->stopping)
         return false;
     (void)raft_step(self->raft, message); /* refused: as if it had been lost */
     if (replaces_lost_store(self, message->snapshot))
         self->snapshots.covered = raft_message_copy(message);
     else if (raft_pending_snapshot(self->raft) != message->snapshot->index)
         return false;
+    /* The snapshot replaces the store, so it must hold all that the store does. */
+    CHECK(self->renewal.lacks_store || message->snapshot->index > self->applied_index);
+    DCHECK(!self->snapshots.installed);
     self->snapshots.installing = message->snapshot->index;
     return true;
 }
