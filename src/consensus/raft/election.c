@@ -203,10 +203,12 @@ err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
     may &= !self->is_rolled_back || BUG(rollback_votes);
     bool granted = may && (raft_log_is_up_to_date(&self->log, m->index, m->log_term) ||
                            BUG(vote_for_short_log));
-    raft_trace(self, RAFT_TRACE_INFO,
-               "%" PRIx64 " %s the %s of %" PRIx64 " [its log: %" PRIu64 "/%" PRIu64 "]",
+    raft_trace(self, RAFT_TRACE_NOTICE,
+               "%" PRIx64 " %s the %s of %" PRIx64 " for term %" PRIu64 " [its log: term %" PRIu64
+               ", index %" PRIu64 "; own log: term %" PRIu64 ", index %" PRIu64 "]",
                self->config.id, granted ? "grants" : "rejects", raft_message_type_text(m->type),
-               m->from, m->log_term, m->index);
+               m->from, m->term, m->log_term, m->index, raft_log_last_term(&self->log),
+               raft_log_last_index(&self->log));
     /* A rejection must carry a term, and there is none before the first election. */
     if (!granted && self->term == 0)
         return OK;
