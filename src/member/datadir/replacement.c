@@ -15,7 +15,9 @@
 #include "datadir/replacement.h"
 
 #include "base/bug.h"
+#include "base/check.h"
 #include "base/chronicle.h"
+#include "base/moves.h"
 #include "datadir/evidence.h"
 #include "datadir/join.h"
 #include "datadir/remedy.h"
@@ -127,6 +129,12 @@ err replacement_claim(struct replacement *self, struct observation *seen, const 
 err replacement_note(struct replacement *self, enum replacement_step step,
                      const struct observation *seen, const char **ret_reason)
 {
+    static const unsigned moves[REPLACEMENT_STEPS] = {
+        [REPLACEMENT_DOUBTED] = MOVE_TO(REPLACEMENT_LOST), /* also after an accepted claim */
+        [REPLACEMENT_LOST] = MOVE_TO(REPLACEMENT_CLEARED),
+        [REPLACEMENT_CLEARED] = MOVE_TO(REPLACEMENT_JOINED) | MOVE_TO(REPLACEMENT_LOST),
+    };
+    DCHECK(move_is_legal(moves, self->mark.step, step));
     self->mark.step = step;
     err e =
         replacement_mark_write(seen->config->boot.fs, seen->config->config->data_dir, &self->mark);
@@ -139,6 +147,7 @@ err replacement_note(struct replacement *self, enum replacement_step step,
 err replacement_quarantine(struct replacement *self, const struct observation *seen,
                            const char **ret_reason)
 {
+    DCHECK(self->mark.old_id && self->mark.cluster_id); /* of the accepted claim */
     struct boot *boot = seen->boot;
     const char *evidence =
         evidence_path(&boot->arena, seen->config->config->data_dir, self->mark.old_id);
@@ -240,6 +249,8 @@ err replacement_doubt(struct replacement *self, enum replacement_step step, cons
     arena_init(&arena, 1024);
     if (was_restored(self, fs, data_dir, &arena))
         return ERR_MISMATCH;
+    /* A later step would tell the next start that the files are gone. */
+    CHECK(step == REPLACEMENT_DOUBTED || step == REPLACEMENT_LOST);
     struct replacement_mark mark = self->mark;
     mark.step = step;
     mark.votes &= self->is_successor || step == REPLACEMENT_LOST;

@@ -1,5 +1,6 @@
 #include "datadir/replacement_mark.h"
 
+#include "base/check.h"
 #include "io/marker.h"
 #include "state/ids.h"
 #include "state/member_urls.h"
@@ -95,7 +96,9 @@ err replacement_mark_write(const struct io_fs *fs, const char *data_dir,
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 1024);
     const char *dir = arena_printf(&arena, "%s/member", data_dir), *name = REPLACEMENT_MARK_NAME;
-    err e = marker_write(fs, dir, name, bytes_str(replacement_mark_format(mark, &arena)));
+    const struct bytes text = bytes_str(replacement_mark_format(mark, &arena));
+    DCHECK(err_ok(replacement_mark_parse(text, &arena, &(struct replacement_mark){0})));
+    err e = marker_write(fs, dir, name, text);
     bool may_be_empty = err_is(e, ERR_DISK_FULL) && mark->step < REPLACEMENT_CLEARED;
     return may_be_empty ? marker_write(fs, dir, name, BYTES_NONE) : e;
 }

@@ -1,5 +1,6 @@
 #include "datadir/start_table.h"
 
+#include "base/array.h"
 #include "datadir/remedy.h"
 
 /* The first row that matches decides. A set that is left out matches everything. */
@@ -86,6 +87,39 @@ static bool has(unsigned set, unsigned value)
     return !set || (set & IS(value));
 }
 
+static bool matches(const struct row *row, struct start_facts facts)
+{
+    return (facts.flags & (row->with | row->without)) == row->with && has(row->log, facts.log) &&
+           has(row->store, facts.store) && has(row->marker, facts.marker) &&
+           has(row->peers, facts.peers);
+}
+
+#define OURS (IS(PART_ABSENT) | IS(PART_INTACT) | IS(PART_DAMAGED))
+
+bool start_action_is_legal(enum start_action action, struct start_facts facts)
+{
+    static const struct row needs[] = {
+        {START_RUN, .log = IS(PART_INTACT), .store = IS(PART_INTACT),
+         .marker = ~IS(MARKER_CLEARED)},
+        {START_JUMP, .log = IS(PART_INTACT), .store = IS(PART_INTACT), .with = FACT_FORCES},
+        {START_RESYNC, GOOD_LOG, .store = IS(PART_ABSENT) | IS(PART_DAMAGED),
+         .without = FACT_FORCES},
+        {START_REBUILD, .log = IS(PART_INTACT), .store = IS(PART_ABSENT) | IS(PART_DAMAGED),
+         .with = FACT_LOG_SUFFICES},
+        {START_TAKE_OVER, .log = IS(PART_INTACT), .store = OURS, .with = FACT_ETCD_IS_NEWER},
+        {START_INSTALL, .log = IS(PART_INTACT), .store = OURS, .with = FACT_RECEIVED},
+        {START_BOOTSTRAP, EMPTY, .with = FACT_BOOTSTRAPS},
+        {START_JOIN, EMPTY, .peers = IS(PEERS_ADDED)},
+        {START_QUARANTINE, .log = OURS, .store = OURS,
+         .with = FACT_MAY_REPLACE | FACT_CLAIM_ACCEPTED, .without = FACT_FORCES},
+        {START_REJOIN, CLEARED, .with = FACT_MAY_REPLACE},
+    };
+    for (unsigned i = 0; i < COUNT(needs); i++)
+        if (needs[i].action == action)
+            return matches(&needs[i], facts);
+    return true;
+}
+
 struct start_decision start_decide(struct start_facts facts)
 {
     if (facts.flags & FACT_FORCES) { /* the operator has given the others up, and wants this data */
@@ -94,8 +128,6 @@ struct start_decision start_decide(struct start_facts facts)
             facts.marker = MARKER_NONE;
     }
     for (const struct row *row = table;; row++)
-        if ((facts.flags & (row->with | row->without)) == row->with && has(row->log, facts.log) &&
-            has(row->store, facts.store) && has(row->marker, facts.marker) &&
-            has(row->peers, facts.peers))
+        if (matches(row, facts))
             return (struct start_decision){row->action, row->why};
 }

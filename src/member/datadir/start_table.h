@@ -92,3 +92,5 @@ struct start_decision {
 };
 
 struct start_decision start_decide(struct start_facts facts);
+/* What each action that changes files needs, whatever the order of the decision's rows. */
+bool start_action_is_legal(enum start_action action, struct start_facts facts);

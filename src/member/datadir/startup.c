@@ -3,6 +3,7 @@
  * revoked since. */
 #include "datadir/startup.h"
 
+#include "base/check.h"
 #include "base/chronicle.h"
 #include "datadir/condemned.h"
 #include "datadir/discover.h"
@@ -215,6 +216,7 @@ static err act(struct start *self)
 {
     struct observation *seen = &self->seen;
     enum start_action action = seen->decision.action;
+    CHECK(start_action_is_legal(action, seen->facts));
     self->claimed = action == START_CLAIM ? seen->fingerprint : 0;
     if (action != START_REFUSE && action != START_WAIT && action != START_DISCOVER &&
         action != START_CLAIM)

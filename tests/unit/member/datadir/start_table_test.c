@@ -97,7 +97,7 @@ static void check_all_flags(struct start_facts f)
     for (f.flags = 0; f.flags < FACT_END; f.flags++) {
         enum start_action action = start_decide(f).action;
         bool stays = action == START_REFUSE || action == START_WAIT || action == START_SURVEY;
-        if (!is_safe(f, action) || (stays && must_go_on(f)))
+        if (!is_safe(f, action) || !start_action_is_legal(action, f) || (stays && must_go_on(f)))
             fail_msg("log %d, store %d, marker %d, peers %d, flags %#x: action %d", f.log, f.store,
                      f.marker, f.peers, f.flags, action);
     }
