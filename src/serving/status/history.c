@@ -12,7 +12,6 @@
 #include "base/metrics.h"
 #include "status/query.h"
 
-#include <inttypes.h>
 #include <math.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -191,14 +190,16 @@ static size_t copy_after(uint64_t after_ms, struct sample out[SLICE_ROWS])
     return count;
 }
 
-static err put_sample(struct buf *out, const struct sample *sample)
+static void put_sample(struct json_writer *json, const struct sample *sample)
 {
-    TRY(status_put_comma(out));
-    TRY(buf_printf(out, "[%" PRIu64, sample->at_ms));
+    json_begin_array(json, NULL);
+    json_put_uint(json, NULL, sample->at_ms);
     for (unsigned i = 0; i < COLUMN_COUNT; i++)
-        TRY(isfinite(sample->values[i]) ? buf_printf(out, ",%.8g", sample->values[i])
-                                        : buf_printf(out, ",null"));
-    return buf_printf(out, "]");
+        if (isfinite(sample->values[i]))
+            json_put_number(json, NULL, "%.8g", sample->values[i]);
+        else
+            json_put_null(json, NULL);
+    json_end_array(json);
 }
 
 err status_history_put(struct status_reply *reply)
@@ -207,14 +208,20 @@ err status_history_put(struct status_reply *reply)
     if (!after_ms) {
         reply->state = after_ms = ARENA_NEW(&reply->request->arena, uint64_t);
         TRY(status_query_number(reply->request, "after", after_ms));
-        TRY(buf_printf(&reply->out, "{\"columns\":[" COLUMN_NAMES "],\"rows\":["));
+        json_begin_object(&reply->json, NULL);
+        json_put_raw(&reply->json, "columns", BYTES_LIT("[" COLUMN_NAMES "]"));
+        json_begin_array(&reply->json, "rows");
     }
     struct sample samples[SLICE_ROWS];
     size_t count = copy_after(*after_ms, samples);
     for (size_t i = 0; i < count; i++) {
-        TRY(put_sample(&reply->out, &samples[i]));
+        put_sample(&reply->json, &samples[i]);
         *after_ms = samples[i].at_ms;
     }
     reply->more = count == SLICE_ROWS;
-    return reply->more ? OK : buf_printf(&reply->out, "]}");
+    if (reply->more)
+        return OK;
+    json_end_array(&reply->json);
+    json_end_object(&reply->json);
+    return OK;
 }

@@ -80,20 +80,22 @@ static err seek_readable(const struct status_reply *reply, struct mvcc_span rest
 
 static err put_spans(struct status_reply *reply, struct mvcc_span rest)
 {
-    struct buf *out = &reply->out;
+    struct json_writer *json = &reply->json;
     struct mvcc_span span;
     bool found;
-    TRY(buf_printf(out, ",\"spans\":["));
+    json_begin_array(json, "spans");
     TRY(take_readable(reply, &rest, &span, &found));
     for (unsigned i = 0; found && i < SPANS_MAX; i++) {
-        TRY(status_put_comma(out));
-        TRY(status_put_bytes(out, "{\"key\":", span.key.len ? span.key : BYTES_LIT("\0")));
-        TRY(status_put_bytes(
-            out, ",\"range_end\":", span.kind == MVCC_SPAN_FROM ? BYTES_LIT("\0") : span.end));
-        TRY(buf_printf(out, "}"));
+        json_begin_object(json, NULL);
+        json_put_base64(json, "key", span.key.len ? span.key : BYTES_LIT("\0"));
+        json_put_base64(json, "range_end",
+                        span.kind == MVCC_SPAN_FROM ? BYTES_LIT("\0") : span.end);
+        json_end_object(json);
         TRY(take_readable(reply, &rest, &span, &found));
     }
-    return buf_printf(out, "],\"has_more_spans\":%s", status_truth(found));
+    json_end_array(json);
+    json_put_bool(json, "has_more_spans", found);
+    return OK;
 }
 
 /* The index knows only the size of the stored KeyValue. */
@@ -114,24 +116,29 @@ static size_t value_bytes(struct bytes key, const struct mvcc_head *head)
     return len;
 }
 
-static err put_key(struct buf *out, struct bytes key, const struct mvcc_cursor *at)
+static void put_key(struct json_writer *json, struct bytes key, const struct mvcc_cursor *at)
 {
     struct mvcc_head head;
     mvcc_cursor_head(at, &head);
-    TRY(status_put_bytes(out, "{\"key\":", key));
-    return buf_printf(out,
-                      ",\"bytes\":%zu,\"version\":%" PRId64 ",\"revision\":\"%" PRId64
-                      "\",\"lease\":\"%" PRId64 "\"}",
-                      value_bytes(key, &head), head.version, head.main, head.lease);
+    json_begin_object(json, NULL);
+    json_put_base64(json, "key", key);
+    json_put_uint(json, "bytes", value_bytes(key, &head));
+    json_put_int(json, "version", head.version);
+    json_put_quoted(json, "revision", "%" PRId64, head.main);
+    json_put_quoted(json, "lease", "%" PRId64, head.lease);
+    json_end_object(json);
 }
 
 static err put_folder(struct status_reply *reply, const struct mvcc_span *folder, bool is_cut)
 {
     uint64_t count;
     TRY(count_readable(reply, *folder, &count));
-    TRY(status_put_bytes(&reply->out, "{\"key\":", folder->key));
-    return buf_printf(&reply->out, ",\"count\":%" PRIu64 ",\"cut\":%s}", count,
-                      status_truth(is_cut));
+    json_begin_object(&reply->json, NULL);
+    json_put_base64(&reply->json, "key", folder->key);
+    json_put_uint(&reply->json, "count", count);
+    json_put_bool(&reply->json, "cut", is_cut);
+    json_end_object(&reply->json);
+    return OK;
 }
 
 /* Writes the row that the cursor's key belongs to, and moves the start of `rest` behind that row,
@@ -143,12 +150,12 @@ static err put_row(struct status_reply *reply, size_t prefix_len, const struct m
     size_t cut = prefix_len < STATUS_KEY_BYTES_MAX ? STATUS_KEY_BYTES_MAX : LONG_KEY_BYTES_MAX;
     size_t len = key.len < cut ? key.len : cut;
     const uint8_t *slash = memchr(key.data + prefix_len, '/', len - prefix_len);
-    TRY(status_put_comma(&reply->out));
     if (!slash && key.len < cut) {
         memcpy(room, key.data, len);
         room[len] = 0;
         rest->key = bytes_of(room, len + 1);
-        return put_key(&reply->out, key, at);
+        put_key(&reply->json, key, at);
+        return OK;
     }
     if (slash)
         len = (size_t)(slash + 1 - key.data);
@@ -166,7 +173,7 @@ static err put_rows(struct status_reply *reply, size_t prefix_len, struct mvcc_s
     struct mvcc_cursor at;
     bool found;
     size_t copied_bytes = 0;
-    TRY(buf_printf(&reply->out, ",\"rows\":["));
+    json_begin_array(&reply->json, "rows");
     TRY(seek_readable(reply, rest, &at, &found));
     for (unsigned i = 0; found && i < ROWS_MAX && copied_bytes < STATUS_COPIED_BYTES_MAX &&
                          reply->out.len < PAGE_BYTES_MAX;
@@ -175,8 +182,10 @@ static err put_rows(struct status_reply *reply, size_t prefix_len, struct mvcc_s
         TRY(put_row(reply, prefix_len, &at, &rest, room));
         TRY(seek_readable(reply, rest, &at, &found));
     }
-    TRY(buf_printf(&reply->out, "]"));
-    return found ? status_put_bytes(&reply->out, ",\"next\":", rest.key) : OK;
+    json_end_array(&reply->json);
+    if (found)
+        json_put_base64(&reply->json, "next", rest.key);
+    return OK;
 }
 
 err status_keys_put(struct status_reply *reply)
@@ -190,11 +199,13 @@ err status_keys_put(struct status_reply *reply)
     struct mvcc_span span = span_of_prefix(prefix, room);
     uint64_t count;
     TRY(count_readable(reply, span, &count));
-    TRY(buf_printf(&reply->out, "{\"revision\":\"%" PRId64 "\",\"count\":%" PRIu64,
-                   reply->view->mvcc->revision, count));
+    json_begin_object(&reply->json, NULL);
+    json_put_quoted(&reply->json, "revision", "%" PRId64, reply->view->mvcc->revision);
+    json_put_uint(&reply->json, "count", count);
     TRY(put_spans(reply, span));
     if (bytes_compare(from, prefix) > 0)
         span.key = from;
     TRY(put_rows(reply, prefix.len, span));
-    return buf_printf(&reply->out, "}");
+    json_end_object(&reply->json);
+    return OK;
 }

@@ -23,9 +23,10 @@ static err put_lease(struct status_reply *reply, int64_t id, uint64_t skip, unsi
                      unsigned *budget)
 {
     const struct tree_node *root = reply->view->lease_keys;
-    struct buf *out = &reply->out;
-    uint64_t count = lease_keys_count(root, id);
-    TRY(buf_printf(out, "\"id\":\"%" PRId64 "\",\"count\":%" PRIu64 ",\"keys\":[", id, count));
+    struct json_writer *json = &reply->json;
+    json_put_quoted(json, "id", "%" PRId64, id);
+    json_put_uint(json, "count", lease_keys_count(root, id));
+    json_begin_array(json, "keys");
     struct lease_keys keys;
     lease_keys_seek_number(&keys, root, id, skip);
     size_t copied_bytes = 0;
@@ -37,10 +38,12 @@ static err put_lease(struct status_reply *reply, int64_t id, uint64_t skip, unsi
         struct bytes key = lease_keys_key(&keys, reply->cursor.data);
         copied_bytes += key.len;
         budget_spend(budget, key.len / STATUS_KEY_BYTES_MAX);
-        TRY(status_put_key(out, i ? ",{" : "{", key));
-        TRY(buf_printf(out, "}"));
+        json_begin_object(json, NULL);
+        status_put_key(json, key);
+        json_end_object(json);
     }
-    return buf_printf(out, "]");
+    json_end_array(json);
+    return OK;
 }
 
 err status_lease_put(struct status_reply *reply)
@@ -55,9 +58,11 @@ err status_lease_put(struct status_reply *reply)
     bytes_put_be64(key, id);
     mvcc_bucket_cursor_seek(&at, reply->view->mvcc, MVCC_BUCKET_LEASE, bytes_of(key, sizeof(key)));
     bool exists = mvcc_bucket_cursor_is_at(&at, bytes_of(key, sizeof(key)));
-    TRY(buf_printf(&reply->out, "{\"exists\":%s,", status_truth(exists)));
+    json_begin_object(&reply->json, NULL);
+    json_put_bool(&reply->json, "exists", exists);
     TRY(put_lease(reply, (int64_t)id, skip, PAGE_KEYS, &budget));
-    return buf_printf(&reply->out, "}");
+    json_end_object(&reply->json);
+    return OK;
 }
 
 err status_leases_put(struct status_reply *reply)
@@ -66,7 +71,8 @@ err status_leases_put(struct status_reply *reply)
     if (!self) {
         reply->state = self = ARENA_NEW(&reply->request->arena, struct lease_page);
         TRY(status_query_number(reply->request, "from", &self->from));
-        TRY(buf_printf(&reply->out, "{\"leases\":["));
+        json_begin_object(&reply->json, NULL);
+        json_begin_array(&reply->json, "leases");
     }
     struct mvcc_bucket_cursor at;
     uint8_t key[LEASE_KEY_BYTES];
@@ -87,11 +93,14 @@ err status_leases_put(struct status_reply *reply)
             continue;
         TRY(e);
         if (self->row_count++ == ROWS_MAX)
-            return buf_printf(&reply->out, "],\"next\":\"%" PRIu64 "\"}", self->from);
-        TRY(status_put_comma(&reply->out));
-        TRY(buf_printf(&reply->out, "{"));
+            break;
+        json_begin_object(&reply->json, NULL);
         TRY(put_lease(reply, (int64_t)self->from, 0, FIRST_KEYS, &budget));
-        TRY(buf_printf(&reply->out, "}"));
+        json_end_object(&reply->json);
     }
-    return buf_printf(&reply->out, "]}");
+    json_end_array(&reply->json);
+    if (self->row_count > ROWS_MAX)
+        json_put_quoted(&reply->json, "next", "%" PRIu64, self->from);
+    json_end_object(&reply->json);
+    return OK;
 }

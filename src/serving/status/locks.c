@@ -96,7 +96,7 @@ static err put_lock(struct status_reply *reply, const struct mvcc_span *span, ui
                     unsigned max, unsigned *budget)
 {
     const struct tree_node *root = reply->view->mvcc->root;
-    struct buf *out = &reply->out;
+    struct json_writer *json = &reply->json;
     uint64_t count = mvcc_root_count(root, span);
     uint64_t sorted = count <= QUEUE_MAX ? count : 0;
     AUTO(buf_done) struct buf room = {0};
@@ -105,21 +105,27 @@ static err put_lock(struct status_reply *reply, const struct mvcc_span *span, ui
     sort_queue(root, mvcc_root_rank(root, span->key), sorted, queue);
     budget_spend(budget, sorted);
 
-    TRY(status_put_bytes(out, "{\"name\":", bytes_of(span->key.data, span->key.len - 1)));
-    TRY(buf_printf(out, ",\"count\":%" PRIu64 ",\"queue\":[", count));
+    json_begin_object(json, NULL);
+    json_put_base64(json, "name", bytes_of(span->key.data, span->key.len - 1));
+    json_put_uint(json, "count", count);
+    json_begin_array(json, "queue");
     AUTO(buf_done) struct buf key = {0};
     size_t copied_bytes = 0;
     for (uint64_t i = skip; i < sorted && i - skip < max && copied_bytes < STATUS_COPIED_BYTES_MAX;
          i++) {
         struct mvcc_cursor at;
         mvcc_cursor_seek_rank(&at, root, queue[i].rank);
-        TRY(status_put_key(out, i > skip ? ",{" : "{", mvcc_cursor_copy_key(&at, &key)));
+        json_begin_object(json, NULL);
+        status_put_key(json, mvcc_cursor_copy_key(&at, &key));
         copied_bytes += key.len;
         budget_spend(budget, key.len / STATUS_KEY_BYTES_MAX);
-        TRY(buf_printf(out, ",\"lease\":\"%" PRId64 "\",\"revision\":\"%" PRId64 "\"}",
-                       queue[i].lease, queue[i].create));
+        json_put_quoted(json, "lease", "%" PRId64, queue[i].lease);
+        json_put_quoted(json, "revision", "%" PRId64, queue[i].create);
+        json_end_object(json);
     }
-    return buf_printf(out, "]}");
+    json_end_array(json);
+    json_end_object(json);
+    return OK;
 }
 
 /* The keys below NAME/. The span's end lies in `room`. */
@@ -158,7 +164,6 @@ static err visit(struct status_reply *reply, struct bytes key, int64_t lease, un
     if (!is_first_contender(reply->view->mvcc->root, key, len, budget) ||
         self->count++ == LOCKS_MAX)
         return OK;
-    TRY(status_put_comma(&reply->out));
     return put_lock(reply, &span, 0, FIRST_PLACES, budget);
 }
 
@@ -171,7 +176,8 @@ err status_locks_put(struct status_reply *reply)
         struct bytes from;
         TRY(status_query_bytes(reply->request, "from", &from));
         TRY(buf_append(&reply->cursor, from));
-        TRY(buf_printf(&reply->out, "{\"locks\":["));
+        json_begin_object(&reply->json, NULL);
+        json_begin_array(&reply->json, "locks");
     }
     struct mvcc_cursor at;
     unsigned budget = SLICE_KEYS;
@@ -186,8 +192,9 @@ err status_locks_put(struct status_reply *reply)
         int64_t lease = (int64_t)bytes_get_be64(both.data);
         TRY(visit(reply, bytes_skip(both, LEASE_KEY_BYTES), lease, &budget));
     }
-    TRY(buf_printf(&reply->out, "]"));
+    json_end_array(&reply->json);
     if (self->count > LOCKS_MAX) /* the cursor is that of a lock which the caller may read */
-        TRY(status_put_bytes(&reply->out, ",\"next\":", buf_bytes(&reply->cursor)));
-    return buf_printf(&reply->out, "}");
+        json_put_base64(&reply->json, "next", buf_bytes(&reply->cursor));
+    json_end_object(&reply->json);
+    return OK;
 }

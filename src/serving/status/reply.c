@@ -1,8 +1,6 @@
 #include "status/reply.h"
 
 #include "base/check.h"
-#include "wire/base64.h"
-#include "wire/json.h"
 
 #include <stdatomic.h>
 
@@ -53,10 +51,13 @@ void status_reply_fail(struct request *request, err e)
                           : status == 503 ? "This member has not caught up with a majority"
                                           : err_text(e);
     AUTO(buf_done) struct buf body = {0};
-    CHECK(err_ok(status_put_text(&body, "{\"message\":", bytes_str(message))));
+    struct json_writer json = json_writer_of(&body);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "message", message);
     /* This tells a stranger no more than /metrics does, and explains why signing in will fail. */
-    bool has_leader = front_view(request->front)->leader_id != 0;
-    CHECK(err_ok(buf_printf(&body, ",\"has_leader\":%s}\n", status_truth(has_leader))));
+    json_put_bool(&json, "has_leader", front_view(request->front)->leader_id != 0);
+    json_end_object(&json);
+    CHECK(err_ok(json_end_line(&json)));
     if (status == 401)
         status_reply_send(request, status, "WWW-Authenticate", "Bearer", buf_bytes(&body));
     else
@@ -98,6 +99,8 @@ static bool run_slice(struct request *request)
     err e = identify(self);
     if (err_ok(e))
         e = self->part(self);
+    if (err_ok(e))
+        e = self->json.failure;
     if (err_ok(e) && self->more)
         e = count_kept(self);
     if (e.code)
@@ -117,6 +120,7 @@ void status_reply_start(struct request *request, status_part_fn *part)
     self->caller = &request->access.caller;
     self->part = part;
     buf_init(&self->out, REPLY_BYTES_MAX);
+    self->json = json_writer_of(&self->out);
     request->data = self;
     request->release = release;
     /* As a job, so that many requests in one read from a socket take turns with other clients. */
@@ -128,30 +132,9 @@ bool status_reply_is_root(const struct status_reply *self)
     return err_ok(auth_decide(&self->view->auth, self->caller, AUTH_RULE_ROOT, NULL));
 }
 
-err status_put_text(struct buf *out, const char *before, struct bytes text)
-{
-    TRY(buf_append(out, bytes_str(before)));
-    return wire_json_write_string(text, WIRE_JSON_GO, out);
-}
-
-err status_put_bytes(struct buf *out, const char *before, struct bytes bytes)
-{
-    TRY(buf_printf(out, "%s\"", before));
-    TRY(base64_write(bytes, out));
-    return buf_append(out, BYTES_LIT("\""));
-}
-
-err status_put_key(struct buf *out, const char *before, struct bytes key)
+void status_put_key(struct json_writer *json, struct bytes key)
 {
     bool is_cut = key.len >= STATUS_KEY_BYTES_MAX;
-    TRY(buf_append(out, bytes_str(before)));
-    TRY(status_put_bytes(out, "\"key\":", is_cut ? bytes_of(key.data, STATUS_KEY_BYTES_MAX) : key));
-    return buf_printf(out, ",\"cut\":%s", status_truth(is_cut));
-}
-
-err status_put_comma(struct buf *out)
-{
-    CHECK(out->len > 0);
-    uint8_t last = out->data[out->len - 1];
-    return last == '[' || last == '{' ? OK : buf_append(out, BYTES_LIT(","));
+    json_put_base64(json, "key", is_cut ? bytes_of(key.data, STATUS_KEY_BYTES_MAX) : key);
+    json_put_bool(json, "cut", is_cut);
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "front/service.h"
+#include "wire/json_writer.h"
 
 /* A key of this length or more is cut. This bounds an answer, and the link that leads back. */
 #define STATUS_KEY_BYTES_MAX ((size_t)1024)
@@ -15,15 +16,16 @@ struct status_reply {
     const struct replica_view *view; /* of this slice; the caller has been identified by it */
     const struct auth_caller *caller;
     struct buf out;
-    bool more;         /* set by a part that wants another slice */
-    size_t kept_bytes; /* of `out` and `cursor`, as last counted */
+    struct json_writer json; /* writes into `out` */
+    bool more;               /* set by a part that wants another slice */
+    size_t kept_bytes;       /* of `out` and `cursor`, as last counted */
     /* For the part: both are empty in the first slice. */
     void *state;
     struct buf cursor;
     err (*part)(struct status_reply *reply);
 };
 
-/* Appends to reply->out. An error becomes the answer. */
+/* Writes to reply->json. An error becomes the answer. */
 typedef err status_part_fn(struct status_reply *reply);
 
 /* Answers with what the part writes. */
@@ -36,16 +38,5 @@ void status_reply_fail(struct request *request, err e);
 
 bool status_reply_is_root(const struct status_reply *self);
 
-/* Each appends `before` as it is, and then a JSON string: of the text, or of the bytes in base64.
- */
-err status_put_text(struct buf *out, const char *before, struct bytes text);
-err status_put_bytes(struct buf *out, const char *before, struct bytes bytes);
-/* Appends `before`, and the members "key" and "cut" of an object. */
-err status_put_key(struct buf *out, const char *before, struct bytes key);
-/* Appends a comma, unless a list or an object has just been opened. */
-err status_put_comma(struct buf *out);
-
-static inline const char *status_truth(bool value)
-{
-    return value ? "true" : "false";
-}
+/* Writes the members "key" and "cut" of an object. */
+void status_put_key(struct json_writer *json, struct bytes key);

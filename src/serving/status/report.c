@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/etcd_version.h"
 #include "base/metrics.h"
-#include "wire/json.h"
 
 #include <inttypes.h>
 
@@ -33,85 +32,83 @@ static bool is_shown(const struct metric *metric)
     return false;
 }
 
-static err put_metric(struct buf *out, const struct metric *metric)
+static void put_metric(struct json_writer *json, const struct metric *metric)
 {
-    TRY(status_put_comma(out));
-    TRY(status_put_text(out, "{\"name\":", bytes_str(metric->name)));
-    TRY(status_put_text(out, ",\"labels\":", bytes_str(metric->labels ? metric->labels : "")));
     const struct metric_reading reading = metric_read(metric);
-    if (metric->kind != METRIC_HISTOGRAM) {
+    json_begin_object(json, NULL);
+    json_put_text(json, "name", metric->name);
+    json_put_text(json, "labels", metric->labels ? metric->labels : "");
+    if (metric->kind == METRIC_HISTOGRAM) {
+        json_put_number(json, "sum", "%" PRIu64 "e-9", reading.sum_ns);
+        json_put_uint(json, "count", reading.count);
+    } else {
         double scale = metric->scale != 0 ? metric->scale : 1;
-        return buf_printf(out, ",\"value\":%.16g}", (double)reading.value * scale);
+        json_put_number(json, "value", "%.16g", (double)reading.value * scale);
     }
-    return buf_printf(out, ",\"sum\":%" PRIu64 "e-9,\"count\":%" PRIu64 "}", reading.sum_ns,
-                      reading.count);
+    json_end_object(json);
 }
 
-static err put_metrics(struct buf *out)
+static void put_metrics(struct json_writer *json)
 {
     metrics_collect();
     struct metrics_list list AUTO(metrics_unlock) = metrics_lock();
+    json_begin_array(json, "metrics");
     for (size_t i = 0; i < list.count; i++)
         if (is_shown(list.all[i]) && !list.all[i]->put_series)
-            TRY(put_metric(out, list.all[i]));
-    return OK;
+            put_metric(json, list.all[i]);
+    json_end_array(json);
 }
 
-static err put_urls(struct buf *out, const char *name, struct text_list urls)
+static void put_members(struct json_writer *json, const struct membership *members)
 {
-    TRY(buf_printf(out, ",\"%s\":[", name));
-    for (size_t i = 0; i < urls.count; i++)
-        TRY(status_put_text(out, i ? "," : "", bytes_str(urls.items[i])));
-    return buf_printf(out, "]");
-}
-
-static err put_members(struct buf *out, const struct membership *members)
-{
+    json_begin_array(json, "members");
     for (size_t i = 0; i < members->count; i++) {
         const struct member *member = &members->members[i];
-        TRY(status_put_comma(out));
-        TRY(buf_printf(out, "{\"id\":\"%" PRIx64 "\",\"learner\":%s", member->id,
-                       status_truth(member->learner)));
-        TRY(put_urls(out, "client_urls", member->client_urls));
-        TRY(put_urls(out, "peer_urls", member->peer_urls));
-        TRY(status_put_text(out, ",\"name\":", bytes_str(member->name)));
-        TRY(buf_printf(out, "}"));
+        json_begin_object(json, NULL);
+        json_put_quoted(json, "id", "%" PRIx64, member->id);
+        json_put_bool(json, "learner", member->learner);
+        json_put_texts(json, "client_urls", member->client_urls.items, member->client_urls.count);
+        json_put_texts(json, "peer_urls", member->peer_urls.items, member->peer_urls.count);
+        json_put_text(json, "name", member->name);
+        json_end_object(json);
     }
-    return OK;
+    json_end_array(json);
 }
 
-static err put_caller(struct status_reply *reply)
+static void put_caller(struct status_reply *reply)
 {
-    struct buf *out = &reply->out;
+    struct json_writer *json = &reply->json;
     bool enabled = reply->view->auth.enabled;
-    TRY(buf_printf(out, ",\"auth_enabled\":%s", status_truth(enabled)));
-    TRY(status_put_text(out, ",\"user\":", enabled ? reply->caller->name : BYTES_NONE));
-    TRY(buf_printf(out, ",\"is_root\":%s", status_truth(status_reply_is_root(reply))));
-    return buf_printf(out, ",\"gateway\":%s", status_truth(reply->request->front->config.gateway));
+    json_put_bool(json, "auth_enabled", enabled);
+    json_put_string(json, "user", enabled ? reply->caller->name : BYTES_NONE);
+    json_put_bool(json, "is_root", status_reply_is_root(reply));
+    json_put_bool(json, "gateway", reply->request->front->config.gateway);
 }
 
 err status_report_put(struct status_reply *reply)
 {
     const struct replica_view *view = reply->view;
-    struct buf *out = &reply->out;
+    struct json_writer *json = &reply->json;
     uint64_t unapplied =
         view->commit_index > view->applied_index ? view->commit_index - view->applied_index : 0;
-    TRY(status_put_text(out, "{\"version\":", bytes_str(ETCD_VERSION)));
-    TRY(buf_printf(out, ",\"cluster_id\":\"%" PRIx64 "\"", view->cluster_id));
-    TRY(buf_printf(out, ",\"member_id\":\"%" PRIx64 "\"", view->member_id));
-    TRY(buf_printf(out, ",\"leader_id\":\"%" PRIx64 "\"", view->leader_id));
-    TRY(buf_printf(out, ",\"term\":%" PRIu64 ",\"unapplied\":%" PRIu64, view->term, unapplied));
-    TRY(buf_printf(out, ",\"now_ms\":%" PRIu64, clock_wall_ns() / NS_PER_MS));
-    TRY(buf_printf(out, ",\"monotonic_ms\":%" PRIu64, clock_mono_ms()));
-    TRY(buf_printf(out, ",\"event_count\":%" PRIu64, chronicle_count()));
-    TRY(buf_printf(out, ",\"behind\":%s", status_truth(view->is_behind)));
-    TRY(put_caller(reply));
-    TRY(buf_printf(out, ",\"members\":["));
-    TRY(put_members(out, view->members));
-    TRY(buf_printf(out, "],\"health\":"));
+    json_begin_object(json, NULL);
+    json_put_text(json, "version", ETCD_VERSION);
+    json_put_quoted(json, "cluster_id", "%" PRIx64, view->cluster_id);
+    json_put_quoted(json, "member_id", "%" PRIx64, view->member_id);
+    json_put_quoted(json, "leader_id", "%" PRIx64, view->leader_id);
+    json_put_uint(json, "term", view->term);
+    json_put_uint(json, "unapplied", unapplied);
+    json_put_uint(json, "now_ms", clock_wall_ns() / NS_PER_MS);
+    json_put_uint(json, "monotonic_ms", clock_mono_ms());
+    json_put_uint(json, "event_count", chronicle_count());
+    json_put_bool(json, "behind", view->is_behind);
+    put_caller(reply);
+    put_members(json, view->members);
     const Coraclepb__HealthResponse health = examine_health(view, &reply->request->arena);
-    TRY(wire_json_write(&health.base, WIRE_JSON_GATEWAY, out));
-    TRY(buf_printf(out, ",\"metrics\":["));
-    TRY(put_metrics(out));
-    return buf_printf(out, "]}");
+    json->form = WIRE_JSON_GATEWAY;
+    json_put_message(json, "health", &health.base);
+    json->form = WIRE_JSON_GO;
+    put_metrics(json);
+    json_end_object(json);
+    return OK;
 }

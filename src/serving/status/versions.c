@@ -29,7 +29,7 @@ static err first_seq(const struct mvcc_view *view, struct bytes key, int64_t rev
 
 /* Writes the changes from seq backwards. *ret_next: where the next page begins; 0: there is none.
  * A page never ends before a deletion, because first_seq would not find one in the past. */
-static err put_changes(struct buf *out, const struct mvcc_view *view, uint64_t seq,
+static err put_changes(struct json_writer *json, const struct mvcc_view *view, uint64_t seq,
                        int64_t *ret_next)
 {
     *ret_next = 0;
@@ -47,11 +47,10 @@ static err put_changes(struct buf *out, const struct mvcc_view *view, uint64_t s
             *ret_next = row.main;
             break;
         }
-        TRY(status_put_comma(out));
-        TRY(buf_printf(out, "{\"revision\":\"%" PRId64 "\",\"change\":\"%s\"}", row.main,
-                       row.death   ? "deleted"
-                       : row.birth ? "created"
-                                   : "changed"));
+        json_begin_object(json, NULL);
+        json_put_quoted(json, "revision", "%" PRId64, row.main);
+        json_put_text(json, "change", row.death ? "deleted" : row.birth ? "created" : "changed");
+        json_end_object(json);
         seq = is_oldest ? 0 : row.prev;
     }
     return OK;
@@ -69,11 +68,15 @@ static err put_versions(struct status_reply *reply)
         return ERR_SYNTAX;
     TRY(auth_decide_read(&reply->view->auth, reply->caller, &span));
     TRY(first_seq(view, span.key, (int64_t)revision, &seq));
-    TRY(buf_printf(&reply->out, "{\"compact_revision\":\"%" PRId64 "\",\"versions\":[",
-                   view->compact_revision));
-    TRY(put_changes(&reply->out, view, seq, &next));
-    return next ? buf_printf(&reply->out, "],\"next\":\"%" PRId64 "\"}", next)
-                : buf_printf(&reply->out, "]}");
+    json_begin_object(&reply->json, NULL);
+    json_put_quoted(&reply->json, "compact_revision", "%" PRId64, view->compact_revision);
+    json_begin_array(&reply->json, "versions");
+    TRY(put_changes(&reply->json, view, seq, &next));
+    json_end_array(&reply->json);
+    if (next)
+        json_put_quoted(&reply->json, "next", "%" PRId64, next);
+    json_end_object(&reply->json);
+    return OK;
 }
 
 err status_versions_put(struct status_reply *reply)
@@ -81,6 +84,7 @@ err status_versions_put(struct status_reply *reply)
     struct revlog_slice slice;
     unsigned budget = ROWS_MAX;
     buf_clear(&reply->out); /* the page is short, so it begins again after a fetch */
+    reply->json = json_writer_of(&reply->out);
     front_slice_begin(reply->request, &slice, &budget);
     TRY(revlog_slice_end(&slice, put_versions(reply)));
     reply->more = slice.miss != 0;
