@@ -10,7 +10,7 @@
 #include "proxy/own_call.h"
 #include "rpc/http_target.h"
 #include "wire/binary.h"
-#include "wire/json.h"
+#include "wire/json_writer.h"
 
 #include <stdlib.h>
 
@@ -93,9 +93,11 @@ static void on_health(struct own_call *call, const void *response, struct bytes 
     const char *reason =
         healthy ? "" : arena_printf(arena, "GET ERROR:%s", arena_copy_str(arena, error));
     AUTO(buf_done) struct buf body = {0};
-    CHECK(err_ok(buf_printf(&body, "{\"health\":\"%s\",\"reason\":", healthy ? "true" : "false")));
-    CHECK(err_ok(wire_json_write_string(bytes_str(reason), WIRE_JSON_GO, &body)));
-    CHECK(err_ok(buf_append(&body, BYTES_LIT("}"))));
+    struct json_writer json = json_writer_of(&body);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "health", healthy ? "true" : "false");
+    json_put_text(&json, "reason", reason);
+    json_end_object(&json);
     answer_all(&self->health_waiters, healthy ? 200 : 503, TYPE_TEXT, buf_bytes(&body));
 }
 

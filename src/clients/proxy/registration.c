@@ -6,8 +6,8 @@
 #include "proxy/namespace.h"
 #include "wire/binary.h"
 #include "wire/encode.h"
-#include "wire/json.h"
 #include "wire/json_scan.h"
+#include "wire/json_writer.h"
 
 #include <sys/utsname.h>
 
@@ -23,11 +23,19 @@ static struct bytes host_name(struct arena *arena)
 
 /* ---- keeping the key -------------------------------------------------------------------- */
 
-static const char *quoted(struct bytes text, struct arena *arena)
+static struct bytes record_of(const char *url, struct arena *arena)
 {
-    AUTO(buf_done) struct buf json = {0};
-    CHECK(err_ok(wire_json_write_string(text, WIRE_JSON_GO, &json)));
-    return arena_copy_str(arena, buf_bytes(&json));
+    AUTO(buf_done) struct buf metadata = {0};
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    CHECK(err_ok(
+        json_write_pair("name", arena_copy_str(arena, host_name(arena)), WIRE_JSON_GO, &metadata)));
+    json_begin_object(&json, NULL);
+    json_put_int(&json, "Op", 0);
+    json_put_text(&json, "Addr", url);
+    json_put_string(&json, "Metadata", buf_bytes(&metadata));
+    json_end_object(&json);
+    return arena_copy(arena, buf_bytes(&out));
 }
 
 static struct registration *registration_of(struct own_call *call)
@@ -84,14 +92,10 @@ static void on_granted(struct own_call *call, const void *response, struct bytes
         begin_again(self, error);
         return;
     }
-    const char *metadata = arena_printf(arena, "{\"name\":%s}", quoted(host_name(arena), arena));
     const char *key = arena_printf(arena, "%s/%s", config->resolver_prefix, config->advertise_url);
-    const char *value = arena_printf(arena, "{\"Op\":0,\"Addr\":%s,\"Metadata\":%s}",
-                                     quoted(bytes_str(config->advertise_url), arena),
-                                     quoted(bytes_str(metadata), arena));
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
     put.key = field_of_bytes(bytes_str(key));
-    put.value = field_of_bytes(bytes_str(value));
+    put.value = field_of_bytes(record_of(config->advertise_url, arena));
     put.lease = self->lease = ((const Etcdserverpb__LeaseGrantResponse *)response)->id;
     namespace_enter(config->namespace, &put.base, arena);
     own_call_start(call, self->proxy, &client_kv_put, &put.base, 0, on_put);

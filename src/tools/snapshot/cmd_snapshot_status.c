@@ -3,6 +3,7 @@
 #include "base/size.h"
 #include "offline/snapshot_file.h"
 #include "tool/table.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
@@ -26,6 +27,20 @@ static void print_table(struct ctl *ctl, const struct snapshot_status *status, c
     table_print(stdout, &table);
 }
 
+static void print_as_json(const struct snapshot_status *status)
+{
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "hash", status->hash);
+    json_put_int(&json, "revision", status->revision);
+    json_put_uint(&json, "totalKey", status->keys);
+    json_put_uint(&json, "totalSize", status->bytes);
+    json_put_string(&json, "version", status->version);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
+}
+
 static int print_status(struct ctl *ctl, const struct snapshot_status *status)
 {
     char size[SIZE_TEXT_MAX];
@@ -39,9 +54,7 @@ static int print_status(struct ctl *ctl, const struct snapshot_status *status)
         print_table(ctl, status, size, version);
         return CTL_OK;
     case FORMAT_JSON:
-        (void)printf("{\"hash\":%" PRIu32 ",\"revision\":%" PRId64 ",\"totalKey\":%" PRIu64
-                     ",\"totalSize\":%" PRIu64 ",\"version\":\"%s\"}\n",
-                     status->hash, status->revision, status->keys, status->bytes, version);
+        print_as_json(status);
         return CTL_OK;
     case FORMAT_FIELDS:
         (void)printf("\"Hash\" : %" PRIu32 "\n\"Revision\" : %" PRId64 "\n\"Keys\" : %" PRIu64
