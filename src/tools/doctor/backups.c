@@ -1,5 +1,6 @@
 #include "doctor/backups.h"
 
+#include "base/child.h"
 #include "base/duration.h"
 #include "base/number.h"
 #include "base/units.h"
@@ -11,11 +12,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <poll.h>
 #include <signal.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -64,28 +64,33 @@ static bool has_recent_snapshot(const struct host_backups *self)
     return self->has_snapshot && self->age_s <= self->age_max_s;
 }
 
+struct search {
+    struct host_backups *found; /* shared */
+    struct arena *arena;
+};
+
+static int search_in_child(void *ctx)
+{
+    const struct search *self = ctx;
+    struct host_backups found = *self->found;
+    found.is_unreadable = false;
+    find_newest(&found, self->arena);
+    *self->found = found;
+    return 0;
+}
+
 /* The folder is often on a file server, and a dead one blocks its callers for good. */
 static void look_in_child(struct host_backups *self, struct arena *arena)
 {
-    int ends[2];
-    struct host_backups found = *self;
+    struct host_backups *found = child_share(sizeof(*found));
     self->is_unreadable = true;
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return;
-    pid_t child = fork();
-    if (child == 0) {
-        find_newest(&found, arena);
-        _exit(write(ends[1], &found, sizeof(found)) < 0);
-    }
-    (void)close(ends[1]);
-    if (child > 0 && poll(&(struct pollfd){ends[0], POLLIN}, 1, PATIENCE_MS) == 1 &&
-        read(ends[0], &found, sizeof(found)) == sizeof(found)) {
-        *self = found;
-        (void)waitpid(child, NULL, 0);
-    } else if (child > 0) {
+    *found = *self;
+    pid_t child = child_fork(search_in_child, &(struct search){found, arena});
+    if (child > 0 && child_wait(child, PATIENCE_MS, NULL))
+        *self = *found;
+    else if (child > 0)
         (void)kill(child, SIGKILL);
-    }
-    (void)close(ends[0]);
+    (void)munmap(found, sizeof(*found));
 }
 
 static bool is_roots_certificate(const char *path)

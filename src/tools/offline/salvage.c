@@ -1,6 +1,7 @@
 #include "offline/salvage.h"
 
 #include "base/check.h"
+#include "base/child.h"
 #include "config/config.h"
 #include "datadir/import.h"
 #include "datadir/log_metadata.h"
@@ -20,7 +21,6 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 struct salvage {
@@ -263,19 +263,27 @@ err salvage_run(const struct salvage_options *options, struct arena *arena,
     return e;
 }
 
+struct glance {
+    const struct salvage_options *options;
+    struct arena *arena;
+    struct salvage_result *result; /* shared */
+};
+
+static int glance_in_child(void *ctx)
+{
+    const struct glance *self = ctx;
+    const char *unused;
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* it holds the log's lock */
+    return salvage_run(self->options, self->arena, self->result, &unused).code != 0;
+}
+
 static struct salvage_glance glance_once(const struct salvage_options *options, struct arena *arena)
 {
-    struct salvage_result *result =
-        mmap(NULL, sizeof(*result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(result != MAP_FAILED);
+    struct salvage_result *result = child_share(sizeof(*result));
     const char *unused;
-    pid_t child = fork();
-    if (child == 0) {
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* it holds the log's lock */
-        _exit(salvage_run(options, arena, result, &unused).code != 0);
-    }
+    pid_t child = child_fork(glance_in_child, &(struct glance){options, arena, result});
     if (child > 0)
-        (void)TEMP_FAILURE_RETRY(waitpid(child, NULL, 0));
+        (void)child_wait(child, CHILD_NO_TIMEOUT, NULL);
     else
         (void)salvage_run(options, arena, result, &unused);
     const struct salvage_glance found = {.revision = result->revision,
