@@ -221,7 +221,8 @@ static bool answered_at_head(struct bytes path)
            bytes_has_prefix(path, BYTES_LIT("/raft/stream/"));
 }
 
-/* No member sends this header, and no web page has any business here. */
+/* No member sends this header. conns/web_guard.h would let the port's own origin pass, which a page
+ * gains by DNS rebinding; here it could then send raft's messages. */
 static bool is_from_web_page(const struct http_exchange *exchange)
 {
     return http_exchange_header(exchange, "origin").data != NULL;
