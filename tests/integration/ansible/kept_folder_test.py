@@ -124,6 +124,13 @@ def a_key_file_never_replaces_the_key_in_use():
     assert cluster_of("deploy", surveys=held, coracle_backup_key_file="keys").plan
 
 
+def settings_are_read_as_systemd_reads_them():
+    assignments = plugin("module_utils.host").assignments
+    text = "\ufeffA=1\nexport B=2\n\tC = '3'\r\n"
+    assert assignments(text, is_systemds=True) == {"C": "3"}
+    assert assignments(text) == {"A": "1", "B": "2", "C": "3"}
+
+
 def an_unreadable_folder_is_not_empty():
     """Root may read anything, but not through a loop of links."""
     has_data = plugin("module_utils.host").has_data
@@ -186,6 +193,7 @@ if __name__ == "__main__":
         only_unknown_names_are_reported()
         inventories_as_people_write_them()
         a_key_file_never_replaces_the_key_in_use()
+        settings_are_read_as_systemd_reads_them()
         an_unreadable_folder_is_not_empty()
         an_unreadable_folder_counts_only_if_a_setting_names_it()
         other_systems_get_the_static_deb()

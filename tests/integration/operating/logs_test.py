@@ -209,5 +209,12 @@ def mlock():
         assert post(member, "kv/range", key=b64(b"k"))["count"] == "1"
 
 
+def votes_name_both_logs():
+    with Cluster(ETCD, 3) as cluster:
+        wait_leader(cluster.members)
+        vote = re.compile(r"grants the MsgVote of \w+ for term \d+ \[its log: term 1, index 3; own log: term 1, index 3\]")
+        wait_for(lambda: any(vote.search(member.log_text()) for member in cluster.members), "a vote in a log")
+
+
 run(several_outputs, rotation, full_disk_stops_only_the_log, journal, lines_for_frameworks, lines_for_scripts,
-    compaction_lines_after_a_restart, no_fsync, mlock, level_changes)
+    compaction_lines_after_a_restart, no_fsync, mlock, level_changes, votes_name_both_logs)

@@ -250,6 +250,8 @@ def rare_chains(judges):
             ("a huge key that is shown", "refused", {"shown": [LEAF, MIDDLE, huge]}),
             ("a malformed link in a policy", "accepted", {"shown": [leaf(ROOT, policy)]}),
             ("a required policy is missing", "refused", {"shown": [LEAF, strict]}),
+            ("a signature with SHA-1", "refused",
+             {"shown": [h.Certificate(LEAF.subject, LEAF.key, ROOT, 17, FOR_HOST, digest="sha1")]}),
             ("another host is excluded", "accepted", excluding("dns:m2.etcd.test", "dns:m1.etcd.test")),
             ("a host below a wildcard is excluded", "refused", excluding("dns:m2.etcd.test", "dns:*.etcd.test")),
             ("an excluded host with a final dot", "refused", excluding("dns:etcd.test", "dns:m1.etcd.test.")),

@@ -1,13 +1,17 @@
 /* err, crc, prng, duration, check: numbers in, numbers and texts out. */
 #include "t.h"
 
+#include "base/array.h"
 #include "base/check.h"
+#include "base/child.h"
 #include "base/clock.h"
 #include "base/crc.h"
 #include "base/duration.h"
 #include "base/err_system.h"
 #include "base/number.h"
+#include "base/percent.h"
 #include "base/prng.h"
+#include "base/url.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -287,6 +291,47 @@ static void digits_are_read_within_their_bounds(void **state)
     assert_true(bytes_equal(text, BYTES_LIT(".1")));
 }
 
+static void hosts_and_ports_are_split(void **state)
+{
+    static const char *const good[][3] = {{"a:1", "a", "1"},       {"a", "a", NULL},
+                                          {"a:", "a", ""},         {":1", "", "1"},
+                                          {"[::1]:2", "::1", "2"}, {"[::1]", "::1", NULL}};
+    static const char *const bad[] = {"::1", "a:1:2", "[::1", "[::1]2", "[::1]x:2", "[a]:1:2"};
+    struct bytes host, port;
+    for (size_t i = 0; i < COUNT(good); i++) {
+        assert_true(url_split_host_port(bytes_str(good[i][0]), &host, &port));
+        assert_true(bytes_equal(host, bytes_str(good[i][1])));
+        assert_true(good[i][2] ? port.data && bytes_equal(port, bytes_str(good[i][2]))
+                               : !port.data);
+    }
+    for (size_t i = 0; i < COUNT(bad); i++)
+        assert_false(url_split_host_port(bytes_str(bad[i]), &host, &port));
+}
+
+static void percent_keeps_only_what_is_named(void **state)
+{
+    AUTO(arena_done) struct arena arena;
+    arena_init(&arena, 0);
+    assert_string_equal(percent_encoded(BYTES_LIT("aZ9-._~/: %\0\xff"), "/", &arena),
+                        "aZ9-._~/%3A%20%25%00%FF");
+}
+
+static int wait_for_signal(void *ctx)
+{
+    return pause();
+}
+
+static void a_child_outlives_a_timeout(void **state)
+{
+    int status;
+    pid_t child = child_fork(wait_for_signal, NULL);
+    assert_true(child > 0);
+    assert_false(child_wait(child, 5, &status));
+    assert_int_equal(kill(child, SIGKILL), 0);
+    assert_true(child_wait(child, CHILD_NO_TIMEOUT, &status));
+    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -301,6 +346,9 @@ int main(void)
         cmocka_unit_test(duration_reads_as_go_writes_it),
         cmocka_unit_test(duration_parses_what_flags_say),
         cmocka_unit_test(digits_are_read_within_their_bounds),
+        cmocka_unit_test(hosts_and_ports_are_split),
+        cmocka_unit_test(percent_keeps_only_what_is_named),
+        cmocka_unit_test(a_child_outlives_a_timeout),
         cmocka_unit_test(clocks_move_forward),
         cmocka_unit_test(a_failed_check_ends_the_process_with_its_place),
     };

@@ -88,7 +88,7 @@ static void hex_shows_each_byte(void **state)
 static void tables_are_as_wide_as_their_widest_cell(void **state)
 {
     static const char *const headers[] = {"ID", "NAME", "E"};
-    static const struct table_row rows[] = {{{"8e9e05c52164694d", "n1", ""}},
+    static const struct table_row rows[] = {{{"8e9e05c52164694d", "节点", ""}},
                                             {{"1", "größe", "xy"}}};
     struct text text;
     table_print(text_begin(&text), &(struct table){headers, 3, rows, 2});
@@ -97,7 +97,7 @@ static void tables_are_as_wide_as_their_widest_cell(void **state)
                         "┌──────────────────┬───────┬────┐\n"
                         "│        ID        │ NAME  │ E  │\n"
                         "├──────────────────┼───────┼────┤\n"
-                        "│ 8e9e05c52164694d │    n1 │    │\n"
+                        "│ 8e9e05c52164694d │  节点 │    │\n"
                         "│                1 │ größe │ xy │\n"
                         "└──────────────────┴───────┴────┘\n");
     free(got);
