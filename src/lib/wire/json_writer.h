@@ -10,9 +10,8 @@
  *     return json.failure;
  *
  * `name` is not escaped. It is NULL at the top, inside an array, and after json_put_name.
- * After the first failure,
- * which is ERR_LIMIT of the buffer, all calls do nothing. The caller may send and clear the buffer
- * between any two calls, so a long answer can go out in slices.
+ * After the first failure, which is ERR_LIMIT of the buffer, all calls do nothing. The caller may
+ * send and clear the buffer between any two calls, so a long answer can go out in slices.
  * Thread: one at a time.  Owns: nothing. */
 #pragma once
 

@@ -1,7 +1,6 @@
-/* The store's files: making, mapping and deleting them. A
- * segment's files are deleted only when a cleaning has replaced the segment and the
- * core has released it. A full disk or a lack of descriptors makes the caller try again; any other
- * error ends the member. */
+/* The store's files: making, mapping and deleting them. A segment's files are deleted only when a
+ * cleaning has replaced the segment and the core has released it. A full disk or a lack of
+ * descriptors makes the caller try again; any other error ends the member. */
 #include "base/array.h"
 #include "base/check.h"
 #include "base/err_system.h"
