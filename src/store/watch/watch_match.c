@@ -1,27 +1,6 @@
 #include "watch/watch_match.h"
 
-/* ── Hashing ────────────────────────────────────────────────────────────────────────────────── */
-
-static uint64_t mix(uint64_t a, uint64_t b)
-{
-    unsigned __int128 product = (unsigned __int128)a * b;
-    return (uint64_t)product ^ (uint64_t)(product >> 64);
-}
-
-/* Multiply and fold, eight bytes a step. The seed is secret, so a client cannot choose
- * collisions. */
-uint64_t watch_hash(uint64_t seed, struct bytes what)
-{
-    const uint64_t odd = 0x9e3779b97f4a7c15ULL;
-    uint64_t hash = seed ^ mix(what.len + odd, seed | 1);
-    size_t at = 0;
-    for (; at + 8 <= what.len; at += 8)
-        hash = mix(hash ^ bytes_get_le64(what.data + at), odd);
-    uint64_t rest = 0;
-    if (at < what.len)
-        memcpy(&rest, what.data + at, what.len - at);
-    return mix(hash ^ rest, seed ^ odd);
-}
+#include "base/hash.h"
 
 /* ── Ranges ─────────────────────────────────────────────────────────────────────────────────── */
 
@@ -159,7 +138,7 @@ static struct bytes key_of(const struct watch_ranges *self, uint32_t number)
 static uint64_t key_hash(const void *ctx, uint32_t number)
 {
     const struct watch_ranges *self = ctx;
-    return watch_hash(self->seed, key_of(self, number));
+    return hash_bytes(self->seed, key_of(self, number));
 }
 
 static bool key_is(const void *ctx, uint32_t number, const void *wanted)
@@ -169,7 +148,7 @@ static bool key_is(const void *ctx, uint32_t number, const void *wanted)
 
 uint32_t watch_ranges_key(const struct watch_ranges *self, struct bytes key)
 {
-    return watch_table_find(&self->table, watch_hash(self->seed, key), key_is, self, &key);
+    return watch_table_find(&self->table, hash_bytes(self->seed, key), key_is, self, &key);
 }
 
 static uint32_t key_get(struct watch_ranges *self, const struct mvcc_span *span)
@@ -188,7 +167,7 @@ static uint32_t key_get(struct watch_ranges *self, const struct mvcc_span *span)
 
 static uint64_t priority(const struct watch_ranges *self, uint32_t number)
 {
-    return mix(self->seed ^ number, 0xd6e8feb86659fd93ULL);
+    return hash_mix(self->seed ^ number, 0xd6e8feb86659fd93ULL);
 }
 
 static void node_settle(const struct watch_ranges *self, uint32_t number)

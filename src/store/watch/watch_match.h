@@ -47,8 +47,6 @@ struct watch_ranges {
     struct watch_interest *interest; /* borrowed, and kept up to date; may be NULL */
 };
 
-uint64_t watch_hash(uint64_t seed, struct bytes what);
-
 void watch_ranges_init(struct watch_ranges *self, uint64_t seed, struct watch_interest *interest);
 void watch_ranges_done(struct watch_ranges *self);
 /* Finds or makes the range, and takes a reference to it. */

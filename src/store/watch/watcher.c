@@ -2,6 +2,7 @@
  */
 #include "base/bug.h"
 #include "base/check.h"
+#include "base/hash.h"
 #include "watch/watch_internal.h"
 
 /* ── Numbers ────────────────────────────────────────────────────────────────────────────────── */
@@ -41,7 +42,7 @@ static uint64_t id_hash(const struct watch_hub *hub, int64_t id)
 {
     uint8_t bytes[8];
     bytes_put_le64(bytes, (uint64_t)id);
-    return watch_hash(hub->ranges.seed, bytes_of(bytes, 8));
+    return hash_bytes(hub->ranges.seed, bytes_of(bytes, 8));
 }
 
 static uint64_t watcher_hash(const void *ctx, uint32_t number)

@@ -8,6 +8,8 @@
 #include "archive/image.h"
 
 #include "base/check.h"
+#include "base/hash.h"
+#include "base/seed.h"
 #include "leasepb.pb-c.h"
 #include "revlog/key_value.h"
 #include "revlog/revision_key.h"
@@ -23,7 +25,7 @@
 
 void archive_image_init(struct archive_image *self, int64_t goal)
 {
-    *self = (struct archive_image){.goal = goal};
+    *self = (struct archive_image){.goal = goal, .seed = seed_new()};
     archive_base_init(&self->base);
     archive_base_init(&self->users);
     list_init(&self->entries);
@@ -164,7 +166,6 @@ static err read_stored_change(struct bolt_cursor *from, struct stored_change *re
         return ERR_CORRUPT;
     TRY(mvcc_kv_decode(value, &ret_change->kv));
     ret_change->change = (struct archive_change){at.main, at.sub, at.tombstone, value};
-    ret_change->hash = bolt_fnv(ret_change->kv.key);
     return OK;
 }
 
@@ -180,6 +181,7 @@ static err take_stored_changes(struct archive_image *self, int64_t compacted)
             TRY(read_stored_change(&from, end, &found));
             if (!found)
                 break;
+            end->hash = hash_bytes(self->seed, end->kv.key);
             map_prefetch(&self->keys, end->hash);
         }
         for (const struct stored_change *at = batch; at < end; at++) {
@@ -259,7 +261,7 @@ static void on_change(void *ctx, const struct archive_change *change)
     if (change->revision <= self->base_revision)
         return;
     CHECK(err_ok(mvcc_kv_decode(change->blob, &kv))); /* the parser has read it */
-    int64_t before = apply(self, change, &kv, bolt_fnv(kv.key), true);
+    int64_t before = apply(self, change, &kv, hash_bytes(self->seed, kv.key), true);
     bool fits = change->deleted ? before > 0 : kv.version > 0 && kv.version - 1 == before;
     if (!fits && !self->misfit_revision)
         self->misfit_revision = change->revision;

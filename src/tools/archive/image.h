@@ -43,6 +43,7 @@ struct archive_image {
     struct archive_jump jump;
 
     struct list entries;
+    uint64_t seed;     /* of the keys' hashes */
     struct map keys;   /* hash -> struct archive_entry */
     struct map leases; /* ID -> struct archive_lease */
     uint64_t key_count;

@@ -1,7 +1,9 @@
 #include "offline/kept_changes.h"
 
 #include "base/arena.h"
+#include "base/hash.h"
 #include "base/map.h"
+#include "base/seed.h"
 #include "revlog/record.h"
 #include "revlog/revision_key.h"
 #include "state/snapshot_load.h"
@@ -36,6 +38,7 @@ struct finding {
     struct kept_changes *kept;
     struct arena arena;
     struct map newest; /* by the key's hash, or by the next free number if another key has that */
+    uint64_t seed;     /* of those hashes */
     uint64_t count;    /* of the changes that were noted */
 };
 
@@ -81,7 +84,7 @@ static err note_all(struct finding *self)
             const struct mvcc_record record = {.kind = MVCC_PUT, .blob = change.blob};
             if (change.blob.len)
                 TRY(mvcc_record_key(&record, &keys[count]));
-            hashes[count] = bolt_fnv(keys[count]);
+            hashes[count] = hash_bytes(self->seed, keys[count]);
             map_prefetch(&self->newest, hashes[count]);
         }
         for (size_t i = 0; i < count; i++)
@@ -97,7 +100,7 @@ err kept_changes_find(struct kept_changes *self, const struct bolt_file *file,
     *self = (struct kept_changes){.file = file, .bumped_revision = bumped_revision};
     TRY(snapshot_facts_read(file, &facts, NULL));
     self->compact_revision = MAX(bumped_revision ?: facts.scheduled, facts.finished);
-    struct finding finding = {.kept = self};
+    struct finding finding = {.kept = self, .seed = seed_new()};
     arena_init(&finding.arena, ARENA_BLOCK_BYTES);
     err e = note_all(&finding);
     map_done(&finding.newest);
