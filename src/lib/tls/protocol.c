@@ -141,17 +141,53 @@ static int on_security_question(const SSL *ssl, const SSL_CTX *ctx, int question
            atomic_load(&library_policy)(ssl, ctx, question, bits, nid, subject, data);
 }
 
-/* Takes the first list that OpenSSL knows: ML-KEM needs version 3.5, and a system in FIPS mode may
+/* The first row that OpenSSL knows counts: ML-KEM needs version 3.5, and a system in FIPS mode may
  * lack X25519. A client sends a key for each group with a star, so an older server costs no further
  * round trip. No finite-field groups: one such key exchange would take a worker for 100 ms. */
+#define GROUPS(cheap) {cheap, cheap ":P-384:P-521"}
+static const struct {
+    const char *cheap, *all;
+} groups[] = {GROUPS("*X25519MLKEM768:*X25519:P-256"), GROUPS("X25519:P-256"), GROUPS("P-256")};
+
+enum { GROUP_P256 = 23, GROUP_P384 = 24, GROUP_P521 = 25 }; /* RFC 8446, 4.2.7 */
+
+/* Searches a ClientHello's supported_groups, or its key_share, where a key follows each group. */
+static bool hello_names_group(SSL *ssl, unsigned extension, unsigned group)
+{
+    const uint8_t *list;
+    size_t len;
+    if (!SSL_client_hello_get0_ext(ssl, extension, &list, &len))
+        return false;
+    for (size_t at = 2; at + 2 <= len; at += 2) {
+        if ((unsigned)(list[at] << 8 | list[at + 1]) == group)
+            return true;
+        if (extension == TLSEXT_TYPE_key_share && at + 4 <= len)
+            at += 2 + (size_t)(list[at + 2] << 8 | list[at + 3]);
+    }
+    return false;
+}
+
+/* A key exchange with P-384 or P-521 costs several times a whole handshake with a cheap group. So a
+ * client that has sent such a key, but knows a cheap group, is asked for another key. Not in
+ * TLS 1.2, where the list also limits the curves of client certificates. */
+static int on_client_hello(SSL *ssl, int *alert, void *cheap)
+{
+    if (SSL_get_max_proto_version(ssl) == TLS1_3_VERSION &&
+        (hello_names_group(ssl, TLSEXT_TYPE_key_share, GROUP_P384) ||
+         hello_names_group(ssl, TLSEXT_TYPE_key_share, GROUP_P521)) &&
+        hello_names_group(ssl, TLSEXT_TYPE_supported_groups, GROUP_P256))
+        (void)SSL_set1_groups_list(ssl, (const char *)cheap);
+    return SSL_CLIENT_HELLO_SUCCESS;
+}
+
 static bool set_groups(SSL_CTX *ctx)
 {
-    static const char *const lists[] = {"*X25519MLKEM768:*X25519:P-256:P-384:P-521",
-                                        "X25519:P-256:P-384:P-521", "P-256:P-384:P-521"};
-    for (size_t i = 0; i < COUNT(lists); i++) {
+    for (size_t i = 0; i < COUNT(groups); i++) {
         ERR_clear_error();
-        if (SSL_CTX_set1_groups_list(ctx, lists[i]))
-            return true;
+        if (!SSL_CTX_set1_groups_list(ctx, groups[i].all))
+            continue;
+        SSL_CTX_set_client_hello_cb(ctx, on_client_hello, (void *)(uintptr_t)groups[i].cheap);
+        return true;
     }
     return false;
 }

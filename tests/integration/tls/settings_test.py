@@ -153,6 +153,18 @@ def key_exchange():
                 assert done.stdout.count("ClientHello") == 1, (offer, done.stdout)
 
 
+def costly_key_exchange():
+    """A client that can do with a cheaper group is asked for another key. The others keep theirs."""
+    with Server(**pair()) as server:
+        for offer, version, chosen, hellos in (
+                ("P-384:X25519:P-256", "-tls1_3", "X25519,", 2), ("P-521:P-256", "-tls1_3", "prime256v1", 2),
+                ("P-384", "-tls1_3", "secp384r1", 1), ("P-521:P-384", "-tls1_3", "secp521r1", 1),
+                ("P-384:P-256", "-tls1_2", "prime256v1", 1)):
+            done = run("openssl", "s_client", "-connect", server.at["client"], version, "-groups", offer, "-brief", "-msg")
+            has(done.stderr, chosen)
+            assert done.stdout.count("ClientHello") == hellos, (offer, done.stdout)
+
+
 def protocols():
     with Server(host_whitelist="127.0.0.1", trusted_ca_file=CA.file, **pair()) as server:
         address = server.at["client"]
@@ -198,5 +210,5 @@ def automatic():
         assert Https(server.at["client"], None, None).shown() not in (first, ending.pem)
 
 
-main(bad_files, bad_combinations, warnings, configuration_file, versions_and_suites, key_exchange, protocols,
-     schemes_side_by_side, automatic)
+main(bad_files, bad_combinations, warnings, configuration_file, versions_and_suites, key_exchange, costly_key_exchange,
+     protocols, schemes_side_by_side, automatic)
