@@ -8,6 +8,7 @@
 #include "server/bounds_metrics.h"
 #include "server/event_log.h"
 #include "server/heap_policy.h"
+#include "server/memory_limit.h"
 #include "server/trace_export.h"
 
 #include <stdlib.h>
@@ -43,7 +44,7 @@ static unsigned threads_wanted(const struct config *config, struct io_resources 
 
 void fronts_init(struct fronts *self, const struct config *config)
 {
-    struct io_resources resources = io_resources_read();
+    const struct io_resources resources = {io_resources_read().cpus, memory_limit_at_start()};
     unsigned wanted = threads_wanted(config, resources);
     CHECK(wanted <= FRONTS_MAX);
     *self = (struct fronts){.apart = wanted > 0, .count = wanted ? wanted : 1};

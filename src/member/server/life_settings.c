@@ -10,8 +10,8 @@
 #include "config/config.h"
 #include "credentials/token_options.h"
 #include "datadir/founding.h"
-#include "io/resources.h"
 #include "peer/chart.h"
+#include "server/memory_limit.h"
 
 #include <sys/param.h>
 
@@ -121,7 +121,7 @@ err life_settings_init(struct life_settings *self, const struct config *config,
     arena_init(&self->arena, 256);
     TRY(config_compaction(config, &self->arena, &period_ns, &revisions, ret_reason));
     self->store = store_settings_of(config);
-    self->tail = tail_within(io_resources_read().memory_bytes);
+    self->tail = tail_within(memory_limit_at_start());
     self->replica = replica_of(config, &self->arena);
     self->replica.compaction = (struct replica_compaction){
         .period_ms = ((uint64_t)period_ns + NS_PER_MS - 1) / NS_PER_MS,

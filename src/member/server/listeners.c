@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "io/resources.h"
+#include "server/memory_limit.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -250,7 +251,7 @@ static unsigned client_handshake_threads(void)
 /* A stalled handshake holds about 50 KiB, so they all get a tenth of a memory limit. */
 static unsigned stalled_handshakes_max(unsigned storm_max)
 {
-    uint64_t fitting = io_resources_read().memory_bytes / (512 << 10);
+    uint64_t fitting = memory_limit_at_start() / (512 << 10);
     return fitting < storm_max ? (unsigned)fitting : storm_max;
 }
 

@@ -14,6 +14,7 @@
 #include "io/resources.h"
 #include "mvcc/view.h"
 #include "peer/fitness.h"
+#include "server/memory_limit.h"
 #include "server/problems.h"
 #include "server/repair.h"
 #include "tls/expiry.h"
@@ -282,6 +283,7 @@ void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *vie
     add_syncs(self, arena);
     problems_add_own(self, view->troubles, arena);
     problems_add_memory(self, mvcc_space_size(&view->space), io_resources_cache_bytes(), arena);
+    problems_add_memory_limit(self, memory_limit_at_start(), memory_limit_now(), arena);
     add_observations(self, arena);
 }
 

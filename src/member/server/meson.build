@@ -27,6 +27,7 @@ server_src = files(
   'member_log.c',
   'member_metrics.c',
   'member_tls.c',
+  'memory_limit.c',
   'peer_bridge.c',
   'plain_passwords.c',
   'problems.c',

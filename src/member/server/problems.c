@@ -67,6 +67,8 @@ static const struct row {
     {"memory", WARNING, "memory",
      "Lists and watches may become too slow for Kubernetes. Add memory, or delete keys, compact "
      "and defragment."},
+    {"memory-limit", WARNING, "memory-limit",
+     "Restart the member, so that its bounds follow the new limit." ASK_FIRST},
     {"retention", WARNING, "compaction",
      "Give a duration with --auto-compaction-mode=periodic, and a number with revision."},
     {"certificate-expiring", WARNING, "certificate", RENEW},
@@ -213,6 +215,22 @@ void problems_add_memory(Doctorpb__Chart *chart, int64_t store_bytes, uint64_t c
     if (store_bytes > (int64_t)cache_bytes)
         ADD(&own, "memory", "has a store of %.0f MB, but memory to cache only %.0f MB",
             (double)store_bytes / 1e6, (double)cache_bytes / 1e6);
+}
+
+static const char *limit_text(uint64_t bytes, struct arena *arena)
+{
+    return bytes == UINT64_MAX ? "none" : arena_printf(arena, "%" PRIu64 " MiB", bytes >> 20);
+}
+
+void problems_add_memory_limit(Doctorpb__Chart *chart, uint64_t start_bytes, uint64_t now_bytes,
+                               struct arena *arena)
+{
+    const struct subject own = {chart, arena, chart->member_id, chart->name};
+    if (now_bytes >> 20 != start_bytes >> 20)
+        ADD(&own, "memory-limit", "has had its memory limit changed from %s to %s, %s",
+            limit_text(start_bytes, arena), limit_text(now_bytes, arena),
+            now_bytes < start_bytes ? "so many clients can get it killed"
+                                    : "but gives its clients no more");
 }
 
 void problems_add_other_cluster(Doctorpb__Chart *chart, uint64_t cluster_id, const char *urls,

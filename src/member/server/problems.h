@@ -14,6 +14,9 @@ void problems_add_own(Doctorpb__Chart *chart, unsigned troubles, struct arena *a
 /* Warns if the owner's store is larger than its page cache can be. */
 void problems_add_memory(Doctorpb__Chart *chart, int64_t store_bytes, uint64_t cache_bytes,
                          struct arena *arena);
+/* Warns if the two limits differ. UINT64_MAX: no limit. */
+void problems_add_memory_limit(Doctorpb__Chart *chart, uint64_t start_bytes, uint64_t now_bytes,
+                               struct arena *arena);
 /* It is the cluster's problem, because all members may see the same client. */
 void problems_add_client(Doctorpb__Chart *chart, const struct tls_late_client *client,
                          int64_t now_s, struct arena *arena);

@@ -19,6 +19,7 @@ from harness import rot
 from harness.browser import open_page
 from harness.client import Client, error_of, post, rpc, try_post, wait_leader
 from harness.cluster import Cluster
+from harness.control_groups import made_up_host
 from harness.damage import crc32c
 from harness.faults import ALLOCATE, IS_SLOW, SYNC, WRITE, Fault
 from harness.findings import Report
@@ -159,6 +160,22 @@ def memory(page):
         wait_no_problem(member)
         client.put(b"d", bytes(1 << 20))
         finds(page, "memory", member, member, is_ready=True)
+
+
+def memory_limit(page):
+    cluster = Cluster(ETCD)
+    member, = cluster.members
+    member.wrapper = made_up_host(cluster.dir, {"memory.max": 4 << 30})
+    limit = Path(cluster.dir, "group", "memory.max")
+    with cluster:
+        wait_no_problem(member)
+        limit.write_text("%d\n" % (2 << 30))
+        finds(page, "memory-limit", member, member, is_ready=True)
+        limit.write_text("max\n")
+        wait_for(lambda: "from 4096 MiB to none" in str(problems_at(member)), "a raised limit is reported")
+        member.stop()
+        member.start().wait_healthy()
+        wait_no_problem(member)
 
 
 def disks(page):
@@ -365,7 +382,7 @@ def main():
     with {"data": contextlib.nullcontext, "browser": open_page}[sys.argv[2]]() as page:
         run_cases([absence, disks, data, split_brain, rollback, settings_and_certificates, space, memory, users, overload,
                    other_cluster, a_wrong_token_is_no_other_cluster, reverted_founder, slow_disk,
-                   a_pause_is_no_wrong_clock], page, only=sys.argv[3:], at_once=4)
+                   a_pause_is_no_wrong_clock, memory_limit], page, only=sys.argv[3:], at_once=4)
     assert sys.argv[3:] or found == set(TABLE), f"not caused: {set(TABLE) - found}"
 
 
