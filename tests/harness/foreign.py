@@ -179,6 +179,18 @@ def conda_install(prefix, *packages):
           prefix.parent)
 
 
+def build_dotnet(folder):
+    """The runtime is env/lib/dotnet/dotnet, and the program bursts.dll."""
+    conda_install(folder / "env", "dotnet-sdk=10")
+    with tempfile.TemporaryDirectory(dir=folder) as work:
+        shutil.copytree(SOURCES / "dotnet", Path(work, "source"))
+        compile_with([folder / "env/lib/dotnet/dotnet", "build", "--disable-build-servers", "--source", ".", "-o", folder],
+                     Path(work, "source"), DOTNET_CLI_HOME=work, DOTNET_CLI_TELEMETRY_OPTOUT="1",
+                     DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE="1", DOTNET_GENERATE_ASPNET_CERTIFICATE="false",
+                     DOTNET_SYSTEM_GLOBALIZATION_INVARIANT="1")
+    shutil.rmtree(folder / "env/lib/dotnet/sdk")
+
+
 def conda_programs(package, *names):
     """A folder with some programs of one of conda-forge's packages."""
     def build(folder):
@@ -292,6 +304,7 @@ RECIPES = {
     "etcd-3.5.1": go_program("etcd35_1", "member"),
     "etcd-3.3": conda_programs("etcd=3.3.11", "etcd", "etcdctl"),
     "rust": Recipe(build_rust, "program", contents("rust/Cargo.*", "rust/src/*"), False),
+    "dotnet": Recipe(build_dotnet, ".", contents("dotnet/*"), False),
     "kubernetes": conda_programs(KUBERNETES, "kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler"),
     "seaweedfs": conda_programs(SEAWEEDFS, "weed"),
     "minio": conda_programs(MINIO, "minio"),

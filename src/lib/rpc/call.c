@@ -693,6 +693,8 @@ void call_deliver(struct rpc_call *self)
     struct rpc_conn *conn = self->conn;
     const struct rpc_handler *handler = conn->handler;
     struct h2_stream *stream = &self->stream;
+    if (stream->is_broken && !self->over)
+        call_cancel(self, RPC_CANCEL_RESET, NGHTTP2_PROTOCOL_ERROR);
     if (!self->begun && !self->over && self->head_whole && !stream->closed) {
         bool gone;
         if (!call_begin(self, &gone) && gone)

@@ -242,6 +242,11 @@ void rpc_conn_wrote(struct rpc_conn *self, size_t n)
         self->active = false;
 }
 
+void rpc_conn_postpone(struct rpc_conn *self)
+{
+    self->active = false;
+}
+
 bool rpc_conn_wants_write(const struct rpc_conn *self)
 {
     if (self->failed)

@@ -94,6 +94,9 @@ bool rpc_conn_wants_read(const struct rpc_conn *self);
 size_t rpc_conn_output(struct rpc_conn *self, struct iovec *iov, unsigned iov_max,
                        unsigned *ret_iov_count);
 void rpc_conn_wrote(struct rpc_conn *self, size_t n);
+/* The caller puts off writing what conn_active has announced, and wants that event again for any
+ * further output. */
+void rpc_conn_postpone(struct rpc_conn *self);
 /* True: rpc_conn_output may give something. */
 bool rpc_conn_wants_write(const struct rpc_conn *self);
 /* Nothing more to read or write: close the socket, then rpc_conn_free. */

@@ -279,11 +279,13 @@ void exchange_deliver(struct http_exchange *self)
         exchange_close(self);
         return;
     }
-    open_body_deliver(self);
-    deliver_pieces(self);
-    if (stream->remote_closed && self->has_body && inbox_waiting(&stream->inbox) == 0)
-        exchange_body_end(self);
-    open_body_deliver(self);
+    if (!stream->is_broken) {
+        open_body_deliver(self);
+        deliver_pieces(self);
+        if (stream->remote_closed && self->has_body && inbox_waiting(&stream->inbox) == 0)
+            exchange_body_end(self);
+        open_body_deliver(self);
+    }
     if (self->over)
         stream->discard = true;
     if (stream->discard)

@@ -110,14 +110,19 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error,
     return 0;
 }
 
+struct h2_stream *h2_link_find(struct h2_link *self, int32_t id)
+{
+    if (!self->last_used || self->last_used->id != id)
+        self->last_used = nghttp2_session_get_stream_user_data(self->session, id);
+    return self->last_used;
+}
+
 static int on_data_chunk_recv(nghttp2_session *session, uint8_t flags, int32_t id,
                               const uint8_t *data, size_t len, void *user_data)
 {
     struct h2_link *link = user_data;
     h2_window_received(link, len);
-    struct h2_stream *stream = link->last_used;
-    if (!stream || stream->id != id)
-        stream = link->last_used = nghttp2_session_get_stream_user_data(session, id);
+    struct h2_stream *stream = h2_link_find(link, id);
     if (stream)
         h2_stream_fed(stream, bytes_of(data, len));
     return 0;
@@ -135,28 +140,33 @@ void h2_link_callbacks(nghttp2_session_callbacks *callbacks)
 #define FRAME_TYPE_AT       3
 #define SETTINGS_ENTRY_SIZE 6
 
-/* Adds MAX_CONCURRENT_STREAMS to our first SETTINGS without telling nghttp2. nghttp2 would close
- * the connection of a client that exceeds the limit, but gRPC clients expect REFUSED_STREAM for
- * just the extra call. */
-static void put_first_settings(struct h2_link *self, struct bytes frame)
+static void put_setting(struct h2_link *self, uint8_t id, uint32_t n)
 {
-    uint32_t n = self->announce_streams;
-    size_t len = frame.len - H2_FRAME_HEAD_BYTES + SETTINGS_ENTRY_SIZE;
-    CHECK(frame.len >= H2_FRAME_HEAD_BYTES && frame.data[FRAME_TYPE_AT] == NGHTTP2_SETTINGS);
-    uint8_t head[H2_FRAME_HEAD_BYTES];
-    memcpy(head, frame.data, sizeof(head));
-    head[0] = (uint8_t)(len >> 16);
-    head[1] = (uint8_t)(len >> 8);
-    head[2] = (uint8_t)len;
-    const uint8_t entry[SETTINGS_ENTRY_SIZE] = {0,
-                                                NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
-                                                (uint8_t)(n >> 24),
-                                                (uint8_t)(n >> 16),
-                                                (uint8_t)(n >> 8),
-                                                (uint8_t)n};
-    out_put(self->out, bytes_of(head, sizeof(head)));
+    const uint8_t entry[SETTINGS_ENTRY_SIZE] = {
+        0, id, (uint8_t)(n >> 24), (uint8_t)(n >> 16), (uint8_t)(n >> 8), (uint8_t)n};
     out_put(self->out, bytes_of(entry, sizeof(entry)));
-    out_put(self->out, bytes_skip(frame, H2_FRAME_HEAD_BYTES));
+}
+
+/* Our SETTINGS say two things that nghttp2 must not know. Their last entry gets the announced
+ * window (h2_window.c). The first ones gain MAX_CONCURRENT_STREAMS: nghttp2 would close the
+ * connection of a client that exceeds it, but gRPC clients expect REFUSED_STREAM for just the extra
+ * call. */
+static void put_settings(struct h2_link *self, struct bytes frame)
+{
+    struct bytes entries = bytes_skip(frame, H2_FRAME_HEAD_BYTES);
+    bool limits_streams = !self->settings_went && self->announce_streams != UINT32_MAX;
+    CHECK(entries.len >= SETTINGS_ENTRY_SIZE && entries.len + SETTINGS_ENTRY_SIZE <= UINT8_MAX);
+    uint8_t *head =
+        memcpy(out_reserve(self->out, H2_FRAME_HEAD_BYTES), frame.data, H2_FRAME_HEAD_BYTES);
+    if (limits_streams) {
+        head[FRAME_TYPE_AT - 1] += SETTINGS_ENTRY_SIZE; /* the length's lowest byte */
+        put_setting(self, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, self->announce_streams);
+    }
+    entries.len -= SETTINGS_ENTRY_SIZE;
+    CHECK(entries.data[entries.len + 1] == NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE);
+    out_put(self->out, entries);
+    put_setting(self, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, self->window.stream_bytes);
+    self->settings_went = true;
 }
 
 static bool has_window(const struct h2_link *self)
@@ -198,13 +208,10 @@ void h2_link_pump(struct h2_link *self)
             continue;
         if (n <= 0)
             break;
-        if (!self->settings_went && self->announce_streams != UINT32_MAX &&
-            data[FRAME_TYPE_AT] == NGHTTP2_SETTINGS)
-            put_first_settings(self, bytes_of(data, (size_t)n));
+        if (data[FRAME_TYPE_AT] == NGHTTP2_SETTINGS && n > H2_FRAME_HEAD_BYTES)
+            put_settings(self, bytes_of(data, (size_t)n));
         else
             out_put(self->out, bytes_of(data, (size_t)n));
-        if (data[FRAME_TYPE_AT] == NGHTTP2_SETTINGS)
-            self->settings_went = true;
         if (data[FRAME_TYPE_AT] == NGHTTP2_HEADERS)
             self->sent_headers_or_data = true;
     }

@@ -32,8 +32,9 @@ struct h2_link_ops {
 
 /* What the peer may send (h2_window.c). */
 struct h2_window {
-    uint32_t normal_bytes;     /* of a stream */
-    uint32_t stream_bytes;     /* the same as last announced: less while too much is unfinished */
+    uint32_t full_bytes;       /* of a stream, as nghttp2 knows it */
+    uint32_t stream_bytes;     /* the same as last announced: less if it is narrow or small */
+    uint32_t hidden_bytes;     /* their difference, as far as the peer has acknowledged it */
     unsigned settings_unacked; /* of ours */
     size_t owed_bytes;         /* of the connection's window, not given back yet */
     size_t unfinished_bytes; /* messages that have come in part, without those that were granted */
@@ -87,6 +88,7 @@ struct h2_stream {
     bool tell_writable;
     bool remote_closed;  /* END_STREAM came */
     bool closed;         /* nghttp2 has forgotten it */
+    bool is_broken;      /* its client broke a rule of HTTP/2; RST_STREAM is submitted */
     bool awaits_message; /* a call whose first message has not come */
     bool paused;         /* no messages, by the handler's wish */
     bool waits_for_grant;
@@ -128,6 +130,8 @@ void h2_stream_put_message(struct h2_stream *self, const struct bytes *parts, un
 /* Drops what no frame holds yet and sends RST_STREAM. */
 void h2_stream_reset(struct h2_stream *self, uint32_t http2_error);
 bool h2_stream_writable(struct h2_stream *self);
+/* NULL if the stream is unknown. */
+struct h2_stream *h2_link_find(struct h2_link *self, int32_t id);
 /* A DATA chunk arrived. */
 void h2_stream_fed(struct h2_stream *self, struct bytes chunk);
 
@@ -147,6 +151,9 @@ bool h2_window_is_ahead(const struct h2_link *self);
 bool h2_stream_expect(struct h2_stream *self);
 /* n wire bytes were delivered: the window opens again. */
 void h2_stream_consumed(struct h2_stream *self, size_t n);
+/* Whether a DATA frame of n bytes may come: within the window, or within an earlier and larger one
+ * while there is memory for that. */
+bool h2_stream_takes_data(const struct h2_stream *self, size_t n);
 /* n bytes of DATA have come for a stream that is known. */
 void h2_window_received(struct h2_link *self, size_t n);
 void h2_window_settings_acked(struct h2_link *self);

@@ -68,11 +68,40 @@ static void stream_half_closed(struct h2_stream *stream)
     h2_stream_work(stream);
 }
 
+/* nghttp2 goes on passing a stream's input until its RST_STREAM has been sent. A call that is reset
+ * must not be applied, because its client may repeat it. */
+static void stream_broke(struct h2_stream *stream)
+{
+    stream->is_broken = stream->discard = true;
+    h2_stream_work(stream);
+}
+
+static int check_window(struct h2_server *self, const nghttp2_frame_hd *head)
+{
+    struct h2_stream *stream = h2_link_find(&self->link, head->stream_id);
+    if (!stream || stream->is_broken || h2_stream_takes_data(stream, head->length))
+        return 0;
+    stream_broke(stream);
+    return nghttp2_submit_rst_stream(self->link.session, NGHTTP2_FLAG_NONE, stream->id,
+                                     NGHTTP2_FLOW_CONTROL_ERROR) == 0
+               ? 0
+               : NGHTTP2_ERR_CALLBACK_FAILURE;
+}
+
 /* Newer versions of nghttp2 do not pass PRIORITY to on_frame_recv. */
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *head, void *user_data)
 {
     if (head->type == NGHTTP2_PRIORITY)
         count_control(user_data, 1);
+    return head->type == NGHTTP2_DATA ? check_window(user_data, head) : 0;
+}
+
+static int on_invalid_frame(nghttp2_session *session, const nghttp2_frame *frame, int error,
+                            void *user_data)
+{
+    struct h2_stream *stream = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    if (stream)
+        stream_broke(stream);
     return 0;
 }
 
@@ -96,11 +125,7 @@ static int on_frame_recv(nghttp2_session *session, const nghttp2_frame *frame, v
             stream_half_closed(stream);
         return 0;
     case NGHTTP2_DATA:
-        if (!end)
-            return 0;
-        stream = self->link.last_used;
-        if (!stream || stream->id != frame->hd.stream_id)
-            stream = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+        stream = end ? h2_link_find(&self->link, frame->hd.stream_id) : NULL;
         if (stream)
             stream_half_closed(stream);
         return 0;
@@ -145,6 +170,7 @@ static void callbacks_fill(nghttp2_session_callbacks *callbacks)
     h2_head_callbacks(callbacks);
     nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_begin_frame);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame_recv);
+    nghttp2_session_callbacks_set_on_invalid_frame_recv_callback(callbacks, on_invalid_frame);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_send);
 }
 

@@ -1,20 +1,23 @@
 /* Flow control for incoming data.
  *
- * nghttp2 tracks how much of each window is open. We ask it every time and keep no copy, because
- * the peer's acknowledgement of our SETTINGS changes all streams at once. Windows grow by
- * WINDOW_UPDATE and shrink only by SETTINGS, so the peer always knows their size. */
+ * nghttp2 tracks how much of each window is open, and we keep no copy. Windows grow by
+ * WINDOW_UPDATE and shrink only by SETTINGS, so the peer always knows their size.
+ *
+ * A smaller window is announced to the peer, but hidden from nghttp2. .NET's client takes a
+ * stream's credit first and sends later, even after it has acknowledged a smaller window. nghttp2
+ * would reset those streams. */
 #include "rpc/h2_link.h"
 
 #include "base/check.h"
 
-/* Large enough for one request of etcd's default maximum size, so that its sender need not wait. */
-#define CONNECTION_WINDOW_BYTES (2 << 20)
 /* The stream window while a connection buffers too many incomplete messages. Small requests still
  * fit without a WINDOW_UPDATE. */
 #define NARROW_WINDOW_BYTES 1024
 /* A connection may always buffer this much, regardless of other connections. */
 #define SHARE_BYTES_MIN ((size_t)64 << 10)
 #define CALLS_BYTES_MIN ((size_t)1 << 20)
+/* Likewise on old credit: .NET begins 100 calls of 64 KiB before it has read our SETTINGS. */
+#define OLD_CREDIT_BYTES_MIN ((size_t)8 << 20)
 
 void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings, size_t count,
                     uint32_t stream_bytes)
@@ -23,11 +26,18 @@ void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings
     CHECK(count < sizeof(all) / sizeof(all[0]));
     memcpy(all, settings, count * sizeof(all[0]));
     all[count] = (nghttp2_settings_entry){NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, stream_bytes};
-    self->window = (struct h2_window){.normal_bytes = stream_bytes, .stream_bytes = stream_bytes};
+    self->window = (struct h2_window){.full_bytes = stream_bytes, .stream_bytes = stream_bytes};
     CHECK(nghttp2_submit_settings(self->session, NGHTTP2_FLAG_NONE, all, count + 1) == 0);
     CHECK(nghttp2_session_set_local_window_size(self->session, NGHTTP2_FLAG_NONE, 0,
-                                                CONNECTION_WINDOW_BYTES) == 0);
+                                                RPC_CONNECTION_WINDOW_BYTES) == 0);
     self->window.settings_unacked = 1;
+}
+
+static void choose_stream_bytes(struct h2_window *self)
+{
+    self->stream_bytes = self->narrow     ? NARROW_WINDOW_BYTES
+                         : self->is_small ? RPC_SMALL_WINDOW_BYTES
+                                          : self->full_bytes;
 }
 
 static bool take_wide_place(struct rpc_pool *pool)
@@ -42,10 +52,9 @@ void h2_window_init_server(struct h2_link *self, const nghttp2_settings_entry *s
                            size_t count)
 {
     self->pool->session_count++;
-    bool is_wide = take_wide_place(self->pool);
-    h2_window_init(self, settings, count,
-                   is_wide ? (uint32_t)self->pool->limits.window_bytes : RPC_SMALL_WINDOW_BYTES);
-    self->window.is_small = !is_wide;
+    h2_window_init(self, settings, count, (uint32_t)self->pool->limits.window_bytes);
+    self->window.is_small = !take_wide_place(self->pool);
+    choose_stream_bytes(&self->window);
 }
 
 void h2_window_done_server(struct h2_link *self)
@@ -62,12 +71,18 @@ static bool shut(const struct h2_stream *self)
     return self->closed || self->remote_closed;
 }
 
-/* What the peer may still send; negative after the windows have become narrow. */
-static int64_t open_bytes(const struct h2_stream *self)
+/* What nghttp2 would still accept. */
+static int64_t accepted_bytes(const struct h2_stream *self)
 {
     nghttp2_session *session = self->link->session;
     return (int64_t)nghttp2_session_get_stream_effective_local_window_size(session, self->id) -
            nghttp2_session_get_stream_effective_recv_data_length(session, self->id);
+}
+
+/* What the peer may still send; negative after the windows have become narrow. */
+static int64_t open_bytes(const struct h2_stream *self)
+{
+    return accepted_bytes(self) - self->link->window.hidden_bytes;
 }
 
 static void open_to(struct h2_stream *self, int64_t bytes)
@@ -149,6 +164,16 @@ static bool too_much(const struct h2_link *self)
     return self->window.unfinished_bytes > (self->window.narrow ? share / 2 : share);
 }
 
+bool h2_stream_takes_data(const struct h2_stream *self, size_t n)
+{
+    const struct h2_window *window = &self->link->window;
+    int64_t left = accepted_bytes(self) - (int64_t)n;
+    if (n == 0 || left >= window->hidden_bytes)
+        return true;
+    return left >= 0 && (self->discard || window->unfinished_bytes < OLD_CREDIT_BYTES_MIN ||
+                         room_left(self->link->pool) > 0);
+}
+
 /* ---- the connection --------------------------------------------------------------------- */
 
 void h2_window_received(struct h2_link *self, size_t n)
@@ -166,6 +191,7 @@ void h2_window_settings_acked(struct h2_link *self)
     struct h2_window *window = &self->window;
     if (window->settings_unacked == 0 || --window->settings_unacked > 0)
         return;
+    window->hidden_bytes = window->full_bytes - window->stream_bytes;
     size_t owed = window->owed_bytes;
     window->owed_bytes = 0;
     if (owed && nghttp2_session_consume_connection(self->session, owed) != 0)
@@ -188,16 +214,14 @@ void h2_window_judge(struct h2_link *self)
     if (window->settings_unacked > 0)
         return;
     bool narrow = too_much(self);
-    if (window->is_small && take_wide_place(self->pool)) {
+    if (window->is_small && take_wide_place(self->pool))
         window->is_small = false;
-        window->normal_bytes = (uint32_t)self->pool->limits.window_bytes;
-    } else if (narrow == window->narrow) {
+    else if (narrow == window->narrow)
         return;
-    }
     window->narrow = narrow;
-    window->stream_bytes = narrow ? NARROW_WINDOW_BYTES : window->normal_bytes;
+    choose_stream_bytes(window);
     const nghttp2_settings_entry setting = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
-                                            window->stream_bytes};
+                                            window->full_bytes};
     if (nghttp2_submit_settings(self->session, NGHTTP2_FLAG_NONE, &setting, 1) != 0)
         self->failed = true;
     window->settings_unacked = 1;

@@ -7,6 +7,9 @@
 
 #define RPC_SMALL_WINDOW_BYTES 4096
 #define RPC_SMALL_BODY_BYTES   8192
+/* What all streams of a connection may send at once. One request of etcd's default maximum size
+ * fits, so that its sender need not wait. */
+#define RPC_CONNECTION_WINDOW_BYTES (2 << 20)
 
 struct rpc_limits {
     /* gRPC messages. */
@@ -25,7 +28,7 @@ struct rpc_limits {
                                      it RST_STREAM FRAME_SIZE_ERROR; for HTTP/1.1 431 */
     size_t window_bytes; /* a stream's receive window until its message's length is known */
     /* Connections of a server that get such windows. Further ones get RPC_SMALL_WINDOW_BYTES until
-     * one of those closes, because all may fill their windows at once. */
+     * one of those closes, because each may bring RPC_CONNECTION_WINDOW_BYTES at any moment. */
     uint32_t wide_conns_max;
     /* Memory of all connections for partly received messages, calls without a message yet, and
      * the headers of open calls. As it fills, connections that hold much get smaller windows. A

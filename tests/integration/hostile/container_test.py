@@ -135,9 +135,33 @@ def a_crowd_of_watching_connections_leaves_room_for_streams():
             wait_for(lambda: member.metric("etcd_debugging_mvcc_watcher_total") == total, "%d streams watch" % total)
 
 
+def a_smaller_window_fails_no_call():
+    """As .NET's client, this one has taken the usual window for its calls before it acknowledges the small one."""
+    with contained("--client-threads=1") as (member, stack), Client(member) as client:
+        window = None
+        while window != 4096:
+            s = stack.enter_context(hb.connect(member.client))
+            s.sendall(hb.opening())
+            frames = hb.Frames(s)
+            window = dict(struct.iter_unpack(">HI", frames.until(hb.SETTINGS)[3]))[4]
+        s.sendall(hb.frame(hb.SETTINGS, hb.ACK, 0))
+        for n in range(1, 40, 2):
+            put = hb.grpc_message(rpc.PutRequest(key=b"k%d" % n, value=bytes(50_000)).SerializeToString())
+            s.sendall(hb.frame(hb.HEADERS, hb.END_HEADERS, n, hb.grpc_headers("/etcdserverpb.KV/Put")) + b"".join(
+                hb.frame(hb.DATA, hb.END_STREAM * (at + 16384 >= len(put)), n, put[at:at + 16384])
+                for at in range(0, len(put), 16384)))
+        ended = 0
+        while ended < 20:
+            kind, flags, stream, _ = frames.next()
+            assert kind != hb.RST_STREAM, stream
+            ended += kind == hb.HEADERS and bool(flags & hb.END_STREAM)
+        assert client.get(b"k", end=b"l", count_only=True).count == 20
+
+
 if not can_make_up_a_host():
     skip("no control groups, or no namespaces for this user")
 resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
 run_cases([small_answers_that_nobody_reads_are_not_copied, calls_wait_behind_unread_answers_of_any_size,
-           lists_of_keys_outlast_a_crowd, a_crowd_of_watching_connections_leaves_room_for_streams])
+           lists_of_keys_outlast_a_crowd, a_crowd_of_watching_connections_leaves_room_for_streams,
+           a_smaller_window_fails_no_call])
 leave(0)

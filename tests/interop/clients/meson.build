@@ -15,6 +15,7 @@ process_tests += [
     disk_fault, 'all', '--calls', '100000', '--rate', '1000'], long_run + {'alone': true, 'fronts': 3}],
   ['clients-slow-reader', 'release', [files('slow_reader_test.py'), etcd_exe], {'fronts': 32}],
   ['clients-lagging-rust', 'release', [files('lagging_rust_test.py'), etcd_exe, bench_exe], {'build': 'plain'}],
+  ['clients-dotnet', 'release', [files('dotnet_test.py'), etcd_exe]],
   ['clients-npm', 'ordinary', [files('npm_test.py'), etcd_exe]],
   ['clients-python', 'ordinary', [files('python_test.py'), etcd_exe], {'fronts': 0}],
   ['clients-cut-off', 'ordinary', [files('cut_off_test.py'), etcd_exe, fault_switch, 'go-3.7,python,node']],

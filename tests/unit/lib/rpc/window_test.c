@@ -259,6 +259,92 @@ static void test_narrow_within_small_message(void **state)
     raw_done(&raw);
 }
 
+/* Sends len bytes of a message of 60,000, as if the stream still had the usual window. */
+static void send_on_old_credit(struct raw *raw, uint32_t id, size_t len)
+{
+    static const uint8_t message[5 + 60000] = {0, 0, 0, 60000 >> 8, 60000 & 0xff};
+    raw_request(raw, END_HEADERS, id, "/test.Echo/Hold", BYTES_NONE);
+    for (size_t at = 0; at < len; at += 16384)
+        raw_frame(raw, DATA, 0, id, bytes_of(message + at, len - at < 16384 ? len - at : 16384));
+    raw_feed(raw, &pair, true);
+}
+
+static void begin_with_small_windows(struct raw *raw)
+{
+    limits.wide_conns_max = 0;
+    again();
+    pair.refuse_reserve = true;
+    raw_init(raw);
+    raw_preface(raw, 0, 0);
+    raw_feed(raw, &pair, true);
+    raw_frame(raw, SETTINGS, ACK, 0, BYTES_NONE);
+}
+
+/* .NET's client does so. */
+static void test_old_credit_fails_no_call(void **state)
+{
+    struct raw raw;
+    struct raw_seen seen;
+    begin_with_small_windows(&raw);
+    for (uint32_t id = 1; id < 200; id += 2)
+        send_on_old_credit(&raw, id, 5 + 60000);
+    assert_false(raw_next(&raw, RST_STREAM, &seen));
+    assert_int_equal(pair.messages, 100);
+    raw_done(&raw);
+}
+
+static void test_old_credit_is_bounded(void **state)
+{
+    struct raw raw;
+    limits.arriving_bytes_max = 16 << 20;
+    begin_with_small_windows(&raw);
+    for (uint32_t id = 1; id < 2000; id += 2) /* so that no call is refused for the others' bytes */
+        raw_request(&raw, END_HEADERS, id, "/test.Echo/Hold", BYTES_NONE);
+    static const uint8_t part[16384] = {0, 0, 1, 0, 0};
+    for (uint32_t id = 1; id < 2000; id += 2) {
+        for (unsigned i = 0; i < 3; i++)
+            raw_frame(&raw, DATA, 0, id, bytes_of(part, sizeof(part)));
+        raw_feed(&raw, &pair, true);
+        for (struct raw_seen seen; raw_next(&raw, SETTINGS, &seen);)
+            if (!(seen.flags & ACK))
+                raw_frame(&raw, SETTINGS, ACK, 0, BYTES_NONE);
+        assert_in_range(rpc_pool_arriving_bytes(pair.server_pool), 0, 24 << 20);
+    }
+    raw_done(&raw);
+}
+
+static void test_reset_call_is_not_delivered(void **state)
+{
+    static const uint8_t message[5 * 14000] = {0, 0, 1, (69995 >> 8) & 0xff, 69995 & 0xff};
+    struct raw raw;
+    struct raw_seen seen;
+    pair.refuse_reserve = true;
+    raw_init(&raw);
+    raw_preface(&raw, 0, 0);
+    raw_feed(&raw, &pair, true);
+    raw_request(&raw, END_HEADERS, 1, "/test.Echo/Hold", BYTES_NONE);
+    raw_u32_frame(&raw, WINDOW_UPDATE, 1, INT32_MAX); /* the window overflows */
+    raw_frame(&raw, DATA, END_STREAM, 1, BYTES_LIT("\0\0\0\0\2hi"));
+    raw_feed(&raw, &pair, true);
+    assert_int_equal(pair.messages, 0);
+    raw_done(&raw);
+
+    again();
+    pair.refuse_reserve = true;
+    raw_init(&raw);
+    raw_preface(&raw, 0, 0);
+    raw_feed(&raw, &pair, true);
+    raw_request(&raw, END_HEADERS, 1, "/test.Echo/Hold", BYTES_NONE);
+    for (size_t at = 0; at < sizeof(message); at += 14000)
+        raw_frame(&raw, DATA, 0, 1, bytes_of(message + at, 14000));
+    raw_feed(&raw, &pair, false);
+    raw_take(&raw, &pair);
+    assert_int_equal(pair.messages, 0);
+    assert_true(raw_next(&raw, RST_STREAM, &seen));
+    assert_int_equal(raw_u32(&seen, 0), 3 /* FLOW_CONTROL_ERROR */);
+    raw_done(&raw);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -271,6 +357,9 @@ int main(void)
         TEST(test_large_message_takes_two_round_trips),
         TEST(test_small_windows_cost_larger_messages_a_round_trip),
         TEST(test_sizes_through_small_windows),
+        TEST(test_old_credit_fails_no_call),
+        TEST(test_old_credit_is_bounded),
+        TEST(test_reset_call_is_not_delivered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
