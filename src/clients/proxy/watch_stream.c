@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/map.h"
+#include "conns/client_conns.h"
 #include "etcdserverpb.pb-c.h"
 #include "proxy/feed.h"
 #include "proxy/namespace.h"
@@ -132,12 +133,16 @@ static void send_batch(struct watcher *self, const struct backlog_batch *batch)
         events = peek_events_from(events, self->reader.next);
     if (events.len > room)
         events = peek_events_within(events, room, &reply.header.revision);
+    struct client_conn *conn = rpc_conn_ctx(rpc_call_conn(stream->rpc));
+    bool may_wait = event_queue_accepts(conn);
     while (events.len > 0) {
         reply.events = self->fragments ? first_fragment(events, limit) : events;
         events = bytes_skip(events, reply.events.len);
         reply.fragment = events.len > 0;
         respond(stream, &reply, batch->events);
     }
+    if (may_wait)
+        event_queue_add(conn);
     self->through = self->told = reply.header.revision;
     self->reader.next = reply.header.revision + 1;
 }

@@ -206,8 +206,7 @@ static const struct share {
     enum share_kind kind;
     unsigned cost; /* the bytes of memory for each byte that it counts */
 } shares[] = {
-    {"one gRPC request from each of the first connections", NULL, NOWHERE, 0, windows_in, SHARE_OWN,
-     1},
+    {"gRPC requests from the first connections", NULL, NOWHERE, 0, windows_in, SHARE_OWN, 1},
     {"HTTP bodies that are arriving", "arriving_bodies", AT(bodies), BODIES_BYTES_FULL, bounds_fit,
      SHARE_OWN, 1},
     {"HTTP bodies that skip the queue", "passing_bodies", AT(passing_bodies), WAITING_BYTES_FULL,

@@ -71,9 +71,9 @@ struct bounds {
     struct shared_bound small_requests;
     /* The messages of those calls. Above this, only connections without any are read. */
     struct shared_bound waiting;
-    /* Each connection may send one window's worth beyond `waiting`. So only as many get the usual
-     * window as fit here, and the others borrow (front/window_loans.h). The fronts divide both,
-     * because they have equally many connections. */
+    /* Each stream may send one window's worth beyond `waiting`, up to the window of its connection.
+     * So only as many connections get the usual windows as fit here, and the others borrow
+     * (front/window_loans.h). The fronts divide both, because they have equally many. */
     size_t window_bytes;
     struct shared_bound loans;
     /* HTTP bodies that wait. Nothing holds back their clients, so above this, the newest fail. That

@@ -101,5 +101,6 @@ void client_conn_close(struct client_conn *self)
         io_socket_close(&self->socket);
     list_remove(&self->node);
     list_remove(&self->output_node);
+    event_queue_remove(self);
     self->set->config.closed(self);
 }

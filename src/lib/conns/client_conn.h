@@ -24,6 +24,11 @@ struct client_conn {
     struct list large_waiting; /* its messages that wait for memory */
     size_t large_bytes;        /* granted to its messages */
 
+    /* event_queue.c */
+    struct list event_node;   /* in event_queue.conns */
+    uint64_t events_sent_ns;  /* when it last left that queue */
+    uint64_t events_since_ns; /* when it last entered it */
+
     /* slow_clients.c */
     size_t held_bytes;      /* memory that the owner holds for unsent answers, outside of rpc */
     uint64_t slow_since_ms; /* 0: little output waits */

@@ -33,6 +33,9 @@ void client_conns_init(struct client_conns *self, const struct client_conns_conf
         self->config.after_events = do_nothing;
     self->config.limits.unsent_bytes_max = config->bounds->unread.max_bytes;
     self->config.limits.crowded_bytes = config->bounds->crowded_bytes;
+    size_t wide_conns =
+        config->bounds->window_bytes / config->bounds->front_count / RPC_CONNECTION_WINDOW_BYTES;
+    self->config.limits.wide_conns_max = (uint32_t)MIN(MAX(wide_conns, 1), UINT32_MAX);
     /* What a full socket refuses has been produced in vain, so offer little more than it takes. */
     size_t *slice_bytes = &self->config.limits.slice_bytes;
     *slice_bytes = MIN(*slice_bytes, config->bounds->socket_unsent_bytes + IO_SEGMENT_BYTES_MAX);
@@ -45,6 +48,7 @@ void client_conns_init(struct client_conns *self, const struct client_conns_conf
     large_messages_init(self);
     slow_clients_init(self);
     heap_init(self);
+    event_queue_init(self);
 }
 
 void client_conns_close(struct client_conns *self)
@@ -54,6 +58,7 @@ void client_conns_close(struct client_conns *self)
     large_messages_done(self);
     slow_clients_done(self);
     heap_done(self);
+    event_queue_done(self);
     io_loop_timer_stop(self->config.loop, &self->timer);
 }
 
@@ -67,6 +72,7 @@ err client_conns_adopt(struct client_conns *self, struct client_conn *conn, int 
 {
     *conn = (struct client_conn){.set = self, .writable = true};
     list_init(&conn->output_node);
+    list_init(&conn->event_node);
     list_init(&conn->large_node);
     list_init(&conn->large_waiting);
     TRY(tls_socket_adopt(&conn->socket, self->config.loop, fd, session, &self->sockets_ready));
@@ -125,9 +131,11 @@ bool client_conns_write(struct client_conns *self)
     struct list busy;
     list_init(&busy);
     large_messages_take_grants(self);
+    event_queue_release(self);
     LIST_FOREACH_SAFE (node, after, &self->output) {
         struct client_conn *conn = LIST_ENTRY(node, struct client_conn, output_node);
         list_remove(node);
+        event_queue_remove(conn);
         bool more = conn->writable;
         for (unsigned i = 0; i < self->writes_max && more; i++)
             more = !conn->closing && client_conn_write(conn);
@@ -151,7 +159,7 @@ bool client_conns_write(struct client_conns *self)
         io_loop_timer_stop(self->config.loop, &self->timer);
     else
         io_loop_timer_at(self->config.loop, &self->timer, next_ms);
-    return !list_empty(&self->output);
+    return event_queue_arm(self) || !list_empty(&self->output);
 }
 
 void client_conns_resume(struct client_conns *self)

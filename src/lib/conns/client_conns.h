@@ -8,6 +8,7 @@
 
 #include "conns/bounds.h"
 #include "conns/client_conn.h"
+#include "conns/event_queue.h"
 #include "conns/heap.h"
 #include "conns/large_messages.h"
 #include "conns/slow_clients.h"
@@ -17,7 +18,7 @@
 
 struct client_conns_config {
     struct io_loop *loop;
-    struct rpc_limits limits; /* those on unsent output are adjusted to the bounds */
+    struct rpc_limits limits; /* those on windows and unsent output follow the bounds */
     struct bounds *bounds;    /* borrowed; shared with the other loops of the process */
     /* Its ctx is the struct client_conn. conn_active is filled in here. */
     struct rpc_handler handler;
@@ -52,6 +53,7 @@ struct client_conns {
     struct large_messages large;
     struct slow_clients slow;
     struct heap_trim heap;
+    struct event_queue events;
     bool read_secret; /* set by a handler: read_buffer is wiped once its bytes are handled */
     uint8_t read_buffer[IO_READ_BYTES_MAX];
 };

@@ -5,6 +5,7 @@ conns_src = files(
   'client_conn.c',
   'client_conns.c',
   'compressed.c',
+  'event_queue.c',
   'heap.c',
   'http_server.c',
   'large_messages.c',

@@ -207,7 +207,10 @@ static bool client_deliver(void *owner, const struct watch_delivery *delivery)
         struct watch_head head = {.revision = delivery->revision, .watch_id = delivery->watch_id};
         struct bytes parts[] = {bytes_of(bytes, watch_head_put(request, &head, bytes)),
                                 delivery->events};
+        bool may_wait = request->conn && event_queue_accepts(&request->conn->base);
         request_send(request, parts, 2);
+        if (may_wait)
+            event_queue_add(&request->conn->base);
     }
     watch->told_responses++;
     watch->told_events += delivery->count;

@@ -246,6 +246,7 @@ static bool run(void *ctx)
     bool idle =
         self->counted.streams == 0 && self->counted.watchers == 0 && !watch_hub_holds(self->hub);
     if (list_empty(&self->owners) && idle && front->leader_wishes == 0) {
+        front->conns.events.is_behind = false;
         /* A store in each pass would take the cache line away from the core. */
         if (atomic_load_explicit(&self->bell.wanted, memory_order_relaxed))
             atomic_store_explicit(&self->bell.wanted, false, memory_order_relaxed);
@@ -264,6 +265,7 @@ static bool run(void *ctx)
         if (watch_hub_fault(self->hub).code)
             lose_hub(self, watch_hub_fault(self->hub));
     }
+    front->conns.events.is_behind = more && watch_hub_owes_revisions(self->hub, view->mvcc);
     uint64_t stale_ms = end_stale(self, view);
     more = run_busy(self) || more;
     (void)share_bytes(self);

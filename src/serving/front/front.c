@@ -132,9 +132,6 @@ static struct rpc_limits front_limits(const struct front_config *config)
     limits.ping_min_ms = config->keepalive_min_ms;
     limits.body_bytes_max = config->max_request_bytes * 2 + (512 << 10);
     limits.arriving_bytes_max = config->bounds->arriving.max_bytes;
-    size_t wide_conns =
-        config->bounds->window_bytes / config->bounds->front_count / limits.window_bytes;
-    limits.wide_conns_max = wide_conns < UINT32_MAX ? (uint32_t)wide_conns : UINT32_MAX;
     limits.conn_unsent_bytes_max = config->bounds->conn_unread_bytes;
     limits.spare_bytes_max = config->bounds->spare_block_bytes;
     /* One body of the largest size must fit, and a piece more, which makes it too large (413). */

@@ -435,6 +435,12 @@ bool watch_hub_has_work(const struct watch_hub *self, const struct mvcc_view *vi
            (moves && self->pin.seq < view->compact_seq) || unheld || has_walks(self);
 }
 
+bool watch_hub_owes_revisions(const struct watch_hub *self, const struct mvcc_view *view)
+{
+    return self->live_count > 0 && self->delivered + 1 < view->revision &&
+           !revlog_reader_is_waiting(self->live_reader);
+}
+
 err watch_hub_fault(const struct watch_hub *self)
 {
     return self->fault;

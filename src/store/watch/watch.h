@@ -144,6 +144,9 @@ bool watch_hub_run(struct watch_hub *self, const struct mvcc_view *view, uint64_
 uint64_t watch_hub_idle_ms(const struct watch_hub *self, const struct mvcc_view *view);
 /* Whether watch_hub_run would have anything to do with this view. Cheap. */
 bool watch_hub_has_work(const struct watch_hub *self, const struct mvcc_view *view);
+/* Whether live watchers lack more than one revision of this view, and wait only for further runs.
+ */
+bool watch_hub_owes_revisions(const struct watch_hub *self, const struct mvcc_view *view);
 /* OK, or why the hub has stopped. ERR_CORRUPT: stored bytes are damaged. ERR_AGAIN: the view is of
  * another store, as after a snapshot. ERR_NOT_FOUND: a compaction dropped changes that were being
  * read. The caller then ends all streams and makes a new hub. */

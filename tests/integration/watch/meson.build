@@ -7,6 +7,7 @@ process_tests += [
     'many_watchers', 'gateway', 'others'], {'fronts': 32}],
   ['watch-promises', 'ordinary', [files('promises_test.py'), etcd_exe], {'fronts': 3}],
   ['watch-promises-one-thread', 'ordinary', [files('promises_test.py'), etcd_exe], {'fronts': 0}],
+  ['watch-crowd', 'ordinary', [files('crowd_test.py'), etcd_exe], {'build': 'plain', 'fronts': 0}],
   ['watch-sleepers', 'ordinary', [files('sleepers_test.py'), etcd_exe]],
   ['watch-stalled', 'ordinary', [files('stalled_test.py'), etcd_exe, etcdutl_exe, 'plain'],
     {'build': 'plain', 'fronts': 32}],

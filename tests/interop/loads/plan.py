@@ -67,6 +67,7 @@ class Plan(Printable):
     tls: bool = False  # for clients
     # A bound on memory, by its label in the metrics. Modest clients begin when that one and then all have been full.
     fills_first: str = ""
+    pause_s: int = 0  # the greedy clients' member stands still while they begin; modest ones begin afterwards
 
     @property
     def greedy_by_name(self):
@@ -91,6 +92,12 @@ def draw_import(pick):
 def draw_crowd(pick):
     return Greedy("put", pick([100, 8000, 45_000, 45_000, 100_000]), pick([60, 600, 1500, 1500]), 1, pick([0, 5, 120]),
                   json=pick([False, True]))
+
+
+def draw_busy_crowd(pick, memory_mib):
+    """Each connection has many streams, and each of those can fill a window."""
+    return Greedy("put", pick([45_000, 100_000, 100_000]), memory_mib // pick([1, 1, 4]), pick([4, 16, 32]),
+                  pick([5, 120])).within(AT_ONCE_BYTES_MAX)
 
 
 def draw_flood(pick):
@@ -143,6 +150,8 @@ def generate(seed):
     if plan.memory_mib == 128 and pick([True] + [False] * 3):
         mixed = everything(128, pick(["", "arriving_large", "queued_bodies", "watchers"]))
         plan = replace(plan, greedy=mixed.greedy, fills_first=mixed.fills_first, tls=pick([False, True]))
+    elif plan.memory_mib and pick([True, False, False]):
+        plan = replace(plan, greedy=(draw_busy_crowd(pick, plan.memory_mib), *plan.greedy[1:]), pause_s=pick([0, 2, 2]))
     return plan
 
 
@@ -176,6 +185,9 @@ NAMED = {
     "hung-follower": Plan((Greedy("put", 500_000, calls=64, deadline=120),), 10, members=3, link_mbit=20, hung="disk"),
     "json-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120, json=True),), memory_mib=128, sync_ms=200),
     "grpc-crowd": Plan((Greedy("put", 45_000, 1500, deadline=120),), memory_mib=128, sync_ms=200),
+    "busy-crowd": Plan((Greedy("put", 100_000, 250, 16, 120),), 2, memory_mib=256, pause_s=2),
+    "busy-crowd-512": Plan((Greedy("put", 100_000, 500, 16, 120),), memory_mib=512, pause_s=2),
+    "busy-crowd-threads": Plan((Greedy("put", 100_000, 250, 16, 120),), fronts=8, memory_mib=256, pause_s=2, tls=True),
     "everything-128": everything(128, "watchers"),
     "everything-128-bodies": everything(128, "queued_bodies"),
     "everything-128-tls": everything(128, "watchers", fronts=8, tls=True),

@@ -149,7 +149,12 @@ class Stage:
                                                     "roleChanges": plan.role_changes, "rootToken": self.tokens["root"]})
         self.inflict(plan)
         probe.start()
+        if plan.pause_s:
+            self.members[plan.greedy_at].signal(signal.SIGSTOP)
         greedy.cue()
+        if plan.pause_s:
+            time.sleep(plan.pause_s)
+            self.members[plan.greedy_at].signal(signal.SIGCONT)
         filling = Filling(self.members[plan.greedy_at], plan)
         if plan.fills_first:
             self.inflict(dataclasses.replace(plan, sync_ms=FILLING_SYNC_MS))
