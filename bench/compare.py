@@ -31,6 +31,7 @@ import cost
 import doctor
 import everyday
 import failover
+import fan_out
 import footprint
 import growth
 import large
@@ -61,6 +62,7 @@ MODULES = [
     control_plane,
     secure,
     watches,
+    fan_out,
     footprint,
     cost,
     live,
@@ -83,7 +85,7 @@ GROUPS = {name: group for module in MODULES for name, group in module.GROUPS.ite
 # Their goals are absolute, and etcd would take far longer.
 LARGE = {"du_10m", "growth_large", "keys30m", "store40g", "replay_10m", "watches_10m"}
 # These run only if --groups names them.
-NAMED = LARGE | {*busiest.GROUPS, *control_plane.GROUPS, *cost.GROUPS, *secure.STORMS, "tenfold"}
+NAMED = LARGE | {*busiest.GROUPS, *control_plane.GROUPS, *cost.GROUPS, *secure.STORMS, *fan_out.GRIDS, "tenfold"}
 # These take minutes, or repeat their measurements themselves.
 ONCE = LARGE | {"million", "lease", "compaction", "snapshot", "join", "disk", "keys3m", "held",
                 "held_tls", "replay", "watches", "users", "churn", "doctor", *archive.GROUPS, *availability.GROUPS,

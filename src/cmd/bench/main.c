@@ -15,7 +15,7 @@ struct options {
     int64_t connections, streams, rate, total, key_bytes, value_bytes, key_space, first_key;
     int64_t list_keys, lease_ttl, writes, watchers, watch_connections, watch_streams, seed;
     int64_t sample_ms;
-    bool sequential, serializable, watch_one, watch_prefix, json;
+    bool sequential, serializable, watch_one, watch_prefix, watch_prev_kv, json;
 };
 
 #define O struct options
@@ -45,6 +45,7 @@ static const struct flag flags[] = {
     INT_FLAG(O, watchers, "watchers", "0", "watcher number n watches key n"),
     BOOL_FLAG(O, watch_one, "watch-one", "all watch the first key"),
     BOOL_FLAG(O, watch_prefix, "watch-prefix", "all watch the prefix of all keys"),
+    BOOL_FLAG(O, watch_prev_kv, "watch-prev-kv", "events carry the previous value"),
     INT_FLAG(O, watch_connections, "watch-connections", "10", "connections for watchers"),
     INT_FLAG(O, watch_streams, "watch-streams", "1", "streams on each of those connections"),
     SECRET_FLAG(O, users, "users", "NAME:PASSWORD,…; each connection logs in as the next"),
@@ -126,7 +127,8 @@ static struct load_config config_of(const struct options *o, struct arena *arena
                                      : 0,
                      .streams = count_of(o->watch_streams, 1, "watch-streams", bad),
                      .one_key = o->watch_one,
-                     .prefix = o->watch_prefix},
+                     .prefix = o->watch_prefix,
+                     .prev_kv = o->watch_prev_kv},
     };
     for (unsigned i = 0; !*bad && i < config.endpoint_count; i++)
         config.endpoints[i] = endpoints.items[i];

@@ -86,6 +86,7 @@ static const struct rpc_client_call_handler stream_handler = {.message = stream_
 
 static void create(struct watchers *self, struct rpc_client_call *call, uint32_t number)
 {
+    enum { FIELD_PREV_KV = 6 }; /* of WatchCreateRequest */
     uint8_t key[WORK_KEY_BYTES_MAX], message[WORK_KEY_BYTES_MAX + 16];
     struct bytes name = work_key(self->work, key, self->config.one_key ? 0 : number);
     uint8_t after = (uint8_t)(key[0] + 1);
@@ -95,10 +96,12 @@ static void create(struct watchers *self, struct rpc_client_call *call, uint32_t
         end = bytes_of(&after, 1);
     }
     size_t len = wire_bytes_field_size(WATCH_CREATE_FIELD_KEY, name.len) +
-                 wire_bytes_field_size(WATCH_CREATE_FIELD_RANGE_END, end.len);
+                 wire_bytes_field_size(WATCH_CREATE_FIELD_RANGE_END, end.len) +
+                 wire_varint_field_size(FIELD_PREV_KV, self->config.prev_kv);
     uint8_t *at = wire_put_prefix(message, WATCH_REQUEST_FIELD_CREATE, len);
     at = wire_put_bytes_field(at, WATCH_CREATE_FIELD_KEY, name);
     at = wire_put_bytes_field(at, WATCH_CREATE_FIELD_RANGE_END, end);
+    at = wire_put_varint_field(at, FIELD_PREV_KV, self->config.prev_kv);
     struct bytes part = bytes_of(message, (size_t)(at - message));
     rpc_client_call_send(call, &part, 1, false);
 }

@@ -17,6 +17,7 @@ struct watchers_config {
     uint32_t streams; /* of each connection */
     bool one_key;
     bool prefix; /* each watches all keys of the load */
+    bool prev_kv;
 };
 
 struct watch_stream;
