@@ -58,6 +58,17 @@ func (s *side) restoreAsEtcd() {
 	s.restore(s.theirs.programs["etcdutl"], s.member("etcds"))
 }
 
+// survivorFlags are those of a member whose only peer is lost.
+func (s *side) survivorFlags(own func(*member) []string) []string {
+	m := s.member("survivor")
+	return append(own(m), "--initial-cluster", fmt.Sprintf("survivor=%s,lost=%s", m.peer, s.member("lost").peer))
+}
+
+func (s *side) restoreSurvivor() {
+	s.remove("survivor")
+	s.tool("etcdutl", append([]string{"snapshot", "restore", s.snapshot()}, s.survivorFlags((*member).identity)...)...)
+}
+
 func files(of shape) func(*rig) {
 	return func(g *rig) {
 		g.storeOf(of)
@@ -79,7 +90,12 @@ func files(of shape) func(*rig) {
 			return s.restore(s.programs["etcdutl"], s.member("etcds"))
 		})
 		g.once("etcdutl snapshot restore", anew, func(s *side) int { s.restored(); return 0 })
-		g.step(func(s *side) { s.remove("etcds"); s.remove("copy.db") })
+		g.once("a restore with its first start", anew, func(s *side) int { s.running(); return 0 })
+		g.step(func(s *side) { s.halt(s.member("restored")) })
+		g.floor("etcd force", (*side).restoreSurvivor, func(s *side) {
+			s.tool("etcd", append([]string{"force", "--without=lost", "--"}, s.survivorFlags((*member).flags)...)...)
+		})
+		g.step(func(s *side) { s.remove("etcds"); s.remove("survivor"); s.remove("copy.db") })
 		lives(g, of)
 	}
 }
@@ -108,6 +124,7 @@ func lives(g *rig, of shape) {
 	g.once("restart", func(s *side) { s.running(); s.restored() }, start)
 	catchUp(g, "the leader")
 	catchUp(g, "the member")
+	catchUp(g, "both")
 	g.once("stop", func(s *side) { s.running() }, func(s *side) int { s.restored(); return 0 })
 }
 
@@ -167,6 +184,7 @@ func backups(of shape) func(*rig) {
 		g.storeOf(of)
 		g.floor("etcdctl du", nothing, func(s *side) { s.finish(s.ctl("du")) })
 		g.floor("etcdctl doctor", nothing, func(s *side) { s.wait(s.measure(s.launch(s.ctl("doctor")))) }) // findings make it fail
+		g.floor("etcdctl recover", nothing, func(s *side) { s.finish(s.ctl("recover")) })
 		g.floor("etcd doctor", nothing, func(s *side) {
 			s.wait(s.measure(s.spawn(append([]string{"doctor"}, s.all[0].Args[1:]...)...)))
 		})
