@@ -43,6 +43,7 @@ struct io_poll {
     uv_poll_t handle;
     struct io_socket *socket; /* NULL: closed, the handle is on its way out, or parting */
     struct parting *parting;  /* NULL, except after io_socket_part */
+    bool is_muted;            /* not polled until its owner takes it from the ready list */
 };
 
 struct parting {
@@ -186,6 +187,23 @@ static void on_timer(void *ctx)
     }
 }
 
+/* libuv asks the kernel again, up to 48 times, while it gets a full batch of 1,024 sockets. Sockets
+ * that wait for their turn are reported each time, so a crowd would leave a pass no time to read.
+ */
+static void mute_in_a_crowd(struct io_socket *self)
+{
+    constexpr unsigned REPEATS_MAX = 1024;
+    static thread_local uint64_t pass_ms;
+    static thread_local unsigned repeats;
+    uint64_t now_ms = io_loop_now_ms(self->loop); /* it stands still while the loop polls */
+    repeats = now_ms == pass_ms ? repeats + 1 : 1;
+    pass_ms = now_ms;
+    if (repeats <= REPEATS_MAX)
+        return;
+    CHECK(uv_poll_stop(&self->poll->handle) == 0);
+    self->poll->is_muted = true;
+}
+
 static void on_poll(uv_poll_t *handle, int status, int events)
 {
     struct io_poll *poll = handle->data;
@@ -212,6 +230,8 @@ static void on_poll(uv_poll_t *handle, int status, int events)
         ready |= IO_READY_READ;
     if (events & UV_WRITABLE)
         ready |= IO_READY_WRITE;
+    if (!list_empty(&self->ready_node))
+        mute_in_a_crowd(self);
     if (ready)
         mark(self, ready);
 }
@@ -219,6 +239,7 @@ static void on_poll(uv_poll_t *handle, int status, int events)
 static void poll_arm(struct io_socket *self)
 {
     int events = 0;
+    self->poll->is_muted = false;
     if (self->want & IO_READY_READ)
         events |= UV_READABLE;
     if (self->want & IO_READY_WRITE)
@@ -243,7 +264,10 @@ void io_socket_want(struct io_socket *self, unsigned want)
 struct io_socket *io_socket_take_ready(struct list *ready)
 {
     struct list *node = list_pop(ready);
-    return node ? LIST_ENTRY(node, struct io_socket, ready_node) : NULL;
+    struct io_socket *socket = node ? LIST_ENTRY(node, struct io_socket, ready_node) : NULL;
+    if (socket && socket->fd >= 0 && socket->poll->is_muted)
+        poll_arm(socket);
+    return socket;
 }
 
 void io_socket_requeue(struct io_socket *self)

@@ -436,6 +436,40 @@ static void clients_wait_where_descriptors_are_kept(void **state)
     ends_close(&ends);
 }
 
+/* A socket that waits for its turn among thousands is not polled meanwhile. */
+static void a_crowd_is_reported_again_after_its_turn(void **state)
+{
+    enum { COUNT = 1500 };
+    static struct io_socket sockets[COUNT];
+    int far_ends[COUNT];
+    struct rlimit files;
+    struct list ready;
+    list_init(&ready);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max}), 0);
+    for (unsigned i = 0; i < COUNT; i++) {
+        int ends[2];
+        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+        assert_ok(io_socket_adopt(&sockets[i], loop, ends[0], &ready));
+        assert_int_equal(write(far_ends[i] = ends[1], "x", 1), 1);
+    }
+    for (unsigned round = 0; round < 3; round++) {
+        for (unsigned pass = 0; pass < 3; pass++)
+            io_loop_run_once(loop, 0);
+        unsigned count = 0;
+        for (struct io_socket *socket; (socket = io_socket_take_ready(&ready)); count++) {
+            assert_int_equal(socket->ready, IO_READY_READ);
+            socket->ready = 0;
+        }
+        assert_int_equal(count, COUNT);
+    }
+    for (unsigned i = 0; i < COUNT; i++) {
+        io_socket_close(&sockets[i]);
+        (void)close(far_ends[i]);
+    }
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+}
+
 int main(void)
 {
     (void)signal(SIGPIPE, SIG_DFL); /* a write to a closed peer must not kill us */
@@ -456,6 +490,7 @@ int main(void)
         T(a_last_answer_reaches_a_peer_that_still_sends),
         T(an_owner_that_does_not_want_to_read_is_left_alone),
         T(without_descriptors_clients_are_refused_and_later_served),
+        T(a_crowd_is_reported_again_after_its_turn),
 #undef T
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
