@@ -143,6 +143,7 @@ topologySpreadConstraints:
       {{- range $kind, $probe := .Values.probes }}
       {{ $kind }}Probe: {{ toJson $probe }}
       {{- end }}
+      {{- /* No resizePolicy: a restart at a resize would ignore the disruption budget. */}}
       resources: {{ toJson .Values.resources }}
       volumeMounts: {{- include "coracle.memberMounts" . | nindent 8 }}
   volumes:
