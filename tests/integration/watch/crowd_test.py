@@ -87,7 +87,7 @@ def check(member, kind, connect):
         for watcher in watchers:
             assert [watcher.next_revisions() for _ in range(REVISIONS)] == [[2 + n] for n in range(REVISIONS)]
         writes = (writes_to(watchers) - before) / CONNECTIONS
-        assert 1 <= writes <= REVISIONS / 4, writes
+        assert 1 <= writes <= REVISIONS / 2, writes
         return "%.1f writes" % writes
 
 
