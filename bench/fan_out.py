@@ -42,7 +42,7 @@ def group(loads: list[Load], binary: str, bench: Bench, quick: bool) -> Figures:
     """Each load on a member of its own."""
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-    figures = {}
+    figures: Figures = {}
     for load in loads:
         with Cluster(binary, 1) as cluster:
             report = bench.run(cluster.members, kind="put", rate=load.rate, connections=1, key_space=KEYS,
