@@ -273,8 +273,9 @@ class Play:
         with self.writer.writing([*STANDBYS, *MEMBERS]):
             wait_for(lambda: watch.lines, "the watch has begun")
             before = set(self.writer.acknowledged)
-            for host in self.reader.members:
-                self.reader.recover(host, join)
+            for _ in self.reader.members:
+                listed = enter(self.admin, "etcdctl member list", repeat=True)
+                self.reader.recover(next(host for host in self.reader.members if host.address + ":" not in listed), join)
             self.reader.run(move_clients)
             for host in self.standbys:
                 enter(self.admin, leave.replace("standby1", host.name), repeat=True)
