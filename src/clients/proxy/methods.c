@@ -1,5 +1,6 @@
 #include "proxy/methods.h"
 
+#include "base/array.h"
 #include "etcdserverpb.pb-c.h"
 #include "v3electionpb.pb-c.h"
 #include "v3lockpb.pb-c.h"
@@ -48,7 +49,7 @@ static const struct proxy_method methods[] = {
 
 const struct proxy_method *proxy_method_find(struct bytes path)
 {
-    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+    for (size_t i = 0; i < COUNT(methods); i++) {
         struct bytes row = bytes_str(methods[i].path);
         if (row.data[row.len - 1] == '/' ? bytes_has_prefix(path, row) : bytes_equal(path, row))
             return &methods[i];

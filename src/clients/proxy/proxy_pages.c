@@ -1,5 +1,6 @@
 #include "proxy/proxy_pages.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/metrics.h"
 #include "client/page.h"
@@ -193,7 +194,7 @@ void proxy_pages_serve(struct proxy_pages *self, struct http_exchange *exchange)
         http_exchange_set_data(exchange, profile_page_serve(self->proxy->loop, exchange));
         return;
     }
-    for (size_t i = 0; i < sizeof(pages) / sizeof(pages[0]); i++) {
+    for (size_t i = 0; i < COUNT(pages); i++) {
         if (!bytes_equal(path, bytes_str(pages[i].path)))
             continue;
         if (bytes_equal(http_exchange_method(exchange), BYTES_LIT("GET"))) {

@@ -5,6 +5,7 @@
 #include "bench/load.h"
 #include "cli/flags.h"
 #include "io/standard_files.h"
+#include "wire/json_writer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -168,24 +169,40 @@ static double mean_answer_bytes(const struct load_report *report)
 
 static void print_json(const struct load_report *r)
 {
-    printf(
-        "{\"requests\":%llu,\"errors\":%llu,\"unanswered\":%llu,\"seconds\":%.3f,"
-        "\"per_second\":%.1f,\"mean_us\":%.1f,\"p50_us\":%.1f,\"p99_us\":%.1f,"
-        "\"p999_us\":%.1f,\"max_us\":%.1f,\"cpu_us\":%.2f,\"own_cpu_us\":%.2f,"
-        "\"answer_bytes\":%.1f,\"anon_kib_before\":%llu,\"anon_kib_after\":%llu,"
-        "\"anon_kib_peak\":%llu,\"events\":%llu,\"events_per_second\":%.1f,"
-        "\"event_p50_us\":%.1f,\"event_p99_us\":%.1f,\"event_max_us\":%.1f,"
-        "\"event_cpu_us\":%.3f}\n",
-        (unsigned long long)r->requests, (unsigned long long)r->errors,
-        (unsigned long long)r->unanswered, r->seconds, throughput(r),
-        histogram_mean(&r->latency_ns) / 1e3, us(r, 0.5), us(r, 0.99), us(r, 0.999),
-        (double)r->latency_ns.max / 1e3, a_request_us(r, r->cpu_s), a_request_us(r, r->own_cpu_s),
-        mean_answer_bytes(r), (unsigned long long)r->anon_kib_before,
-        (unsigned long long)r->anon_kib_after, (unsigned long long)r->anon_kib_peak,
-        (unsigned long long)r->events, r->seconds > 0 ? (double)r->events / r->seconds : 0,
-        (double)histogram_at(&r->event_latency_ns, 0.5) / 1e3,
-        (double)histogram_at(&r->event_latency_ns, 0.99) / 1e3,
-        (double)r->event_latency_ns.max / 1e3, r->events ? r->cpu_s * 1e6 / (double)r->events : 0);
+    const struct {
+        const char *name;
+        double value;
+    } figures[] = {
+        {"seconds", r->seconds},
+        {"per_second", throughput(r)},
+        {"mean_us", histogram_mean(&r->latency_ns) / 1e3},
+        {"p50_us", us(r, 0.5)},
+        {"p99_us", us(r, 0.99)},
+        {"p999_us", us(r, 0.999)},
+        {"max_us", (double)r->latency_ns.max / 1e3},
+        {"cpu_us", a_request_us(r, r->cpu_s)},
+        {"own_cpu_us", a_request_us(r, r->own_cpu_s)},
+        {"answer_bytes", mean_answer_bytes(r)},
+        {"events_per_second", r->seconds > 0 ? (double)r->events / r->seconds : 0},
+        {"event_p50_us", (double)histogram_at(&r->event_latency_ns, 0.5) / 1e3},
+        {"event_p99_us", (double)histogram_at(&r->event_latency_ns, 0.99) / 1e3},
+        {"event_max_us", (double)r->event_latency_ns.max / 1e3},
+        {"event_cpu_us", r->events ? r->cpu_s * 1e6 / (double)r->events : 0},
+    };
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "requests", r->requests);
+    json_put_uint(&json, "errors", r->errors);
+    json_put_uint(&json, "unanswered", r->unanswered);
+    json_put_uint(&json, "events", r->events);
+    json_put_uint(&json, "anon_kib_before", r->anon_kib_before);
+    json_put_uint(&json, "anon_kib_after", r->anon_kib_after);
+    json_put_uint(&json, "anon_kib_peak", r->anon_kib_peak);
+    for (unsigned i = 0; i < COUNT(figures); i++)
+        json_put_number(&json, figures[i].name, "%.3f", figures[i].value);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
 }
 
 static void print_text(const struct load_config *config, const struct load_report *r)

@@ -2,6 +2,7 @@
 
 #include "offline/snapshot_file.h"
 #include "tool/table.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
@@ -10,6 +11,18 @@ const struct flag hashkv_flags[] = {
              "hash up to this revision; 0 means the newest"),
     {0},
 };
+
+static void print_json(const struct snapshot_hashkv *hash)
+{
+    AUTO(buf_done) struct buf out = {0};
+    struct json_writer json = json_writer_of(&out);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "hash", hash->hash);
+    json_put_int(&json, "hashRevision", hash->revision);
+    json_put_int(&json, "compactRevision", hash->compact_revision);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
+}
 
 static void print_table(struct ctl *ctl, const struct snapshot_hashkv *hash)
 {
@@ -32,9 +45,7 @@ static int print_hash(struct ctl *ctl, const struct snapshot_hashkv *hash)
         print_table(ctl, hash);
         return CTL_OK;
     case FORMAT_JSON:
-        (void)printf("{\"hash\":%" PRIu32 ",\"hashRevision\":%" PRId64
-                     ",\"compactRevision\":%" PRId64 "}\n",
-                     hash->hash, hash->revision, hash->compact_revision);
+        print_json(hash);
         return CTL_OK;
     case FORMAT_FIELDS:
         (void)printf("\"Hash\" : %" PRIu32 "\n\"Hash revision\" : %" PRId64

@@ -1,6 +1,8 @@
 /* The pages /members and /version of the peer port. */
 #include "peer/peers_internal.h"
 
+#include "wire/json_writer.h"
+
 #include <stdio.h>
 
 #define JSON           "application/json"
@@ -33,14 +35,17 @@ static void serve_version(struct peers *self, struct http_exchange *exchange)
     const struct replica_view *view = self->handler.view(self->ctx);
     char cluster[CLUSTER_VERSION_TEXT_MAX];
     char storage[CLUSTER_VERSION_TEXT_MAX];
-    char text[160];
     const char *storage_text = view->storage_version.major
                                    ? cluster_version_text(view->storage_version, storage)
                                    : "unknown";
-    int n = snprintf(
-        text, sizeof(text), "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
-        self->server_version_text, cluster_version_text(view->version, cluster), storage_text);
-    peer_serve_body(self, exchange, 200, JSON, bytes_of(text, (size_t)n));
+    AUTO(buf_done) struct buf body = {0};
+    struct json_writer json = json_writer_of(&body);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "etcdserver", self->server_version_text);
+    json_put_text(&json, "etcdcluster", cluster_version_text(view->version, cluster));
+    json_put_text(&json, "storage", storage_text);
+    json_end_object(&json);
+    peer_serve_body(self, exchange, 200, JSON, buf_bytes(&body));
 }
 
 void peer_pages_serve(struct peers *self, struct http_exchange *exchange, struct bytes path)

@@ -18,7 +18,7 @@ static inline void *array_grow(void *items, size_t count, size_t *cap, size_t it
     if (count < *cap)
         return items;
     *cap = *cap ? *cap * 2 : ARRAY_FIRST_CAP;
-    items = realloc(items, *cap * item_bytes);
-    CHECK(items);
-    return items;
+    void *grown = reallocarray(items, *cap, item_bytes);
+    CHECK(grown);
+    return grown;
 }

@@ -1,5 +1,6 @@
 #include "conns/bounds.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <sys/param.h>
@@ -243,7 +244,7 @@ static const struct share {
     {"watchers", "watchers", AT(watchers), WATCHERS_BYTES_FULL, watchers_in, SHARE_LASTING, 1},
     {"connections", "connections", AT(connections), 0, connections_in, SHARE_COUNTED, 1},
 };
-#define SHARE_COUNT (sizeof(shares) / sizeof(shares[0]))
+#define SHARE_COUNT COUNT(shares)
 
 static struct shared_bound *bound_of(const struct bounds *self, const struct share *share)
 {

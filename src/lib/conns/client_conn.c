@@ -1,5 +1,6 @@
 #include "conns/client_conn.h"
 
+#include "base/array.h"
 #include "base/pause.h"
 #include "conns/client_conns.h"
 
@@ -67,7 +68,7 @@ bool client_conn_write(struct client_conn *self)
 {
     struct iovec iov[1000];
     unsigned count;
-    size_t bytes = rpc_conn_output(self->rpc, iov, sizeof(iov) / sizeof(iov[0]), &count);
+    size_t bytes = rpc_conn_output(self->rpc, iov, COUNT(iov), &count);
     if (bytes == 0)
         return false;
     size_t wrote = 0;

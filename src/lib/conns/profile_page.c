@@ -1,5 +1,6 @@
 #include "conns/profile_page.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/number.h"
@@ -114,7 +115,7 @@ static struct profile_page *begin(struct io_loop *loop, struct http_exchange *ex
 struct profile_page *profile_page_serve(struct io_loop *loop, struct http_exchange *exchange)
 {
     struct bytes path = http_target_path(http_exchange_target(exchange));
-    for (size_t i = 0; i < sizeof(profiles) / sizeof(profiles[0]); i++)
+    for (size_t i = 0; i < COUNT(profiles); i++)
         if (bytes_equal(path, bytes_str(profiles[i].path)))
             return begin(loop, exchange, profiles[i].kind);
     if (path.len <= strlen(PROFILE_PAGE_PATH "/"))

@@ -1,5 +1,7 @@
 #include "observe/journal.h"
 
+#include "base/array.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <sys/socket.h>
@@ -39,7 +41,7 @@ static int priority_of(struct bytes line)
         int priority;
     } table[] = {{"debug", 7}, {"info", 6}, {"warn", 4}, {"error", 3}};
     size_t len = line.len < LEVEL_WITHIN_BYTES ? line.len : LEVEL_WITHIN_BYTES;
-    for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+    for (size_t i = 0; i < COUNT(table); i++)
         if (memmem(line.data, len, table[i].level, strlen(table[i].level)))
             return table[i].priority;
     return 2;

@@ -1,5 +1,6 @@
 #include "observe/runtime_metrics.h"
 
+#include "base/array.h"
 #include "base/metrics.h"
 
 #include <sched.h>
@@ -61,7 +62,7 @@ static struct {
       .labels = "version=\"none, C23\"",
       .common.value = 1}},
 };
-#define TABLE_COUNT (sizeof(table) / sizeof(table[0]))
+#define TABLE_COUNT COUNT(table)
 
 static struct metric cores = {.name = "go_sched_gomaxprocs_threads",
                               .kind = METRIC_GAUGE,

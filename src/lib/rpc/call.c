@@ -10,6 +10,7 @@
  * 3. Only call_deliver frees a call. */
 #include "rpc/conn_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <stdio.h>
@@ -79,13 +80,13 @@ static const nghttp2_nv response_head[] = {
     H2_NV_STATIC(":status", "200"),
     H2_NV_STATIC("content-type", "application/grpc"),
 };
-#define RESPONSE_HEAD_COUNT (sizeof(response_head) / sizeof(response_head[0]))
+#define RESPONSE_HEAD_COUNT COUNT(response_head)
 
 static struct bytes status_text(enum grpc_status status)
 {
     static const char digits[][3] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
                                      "9", "10", "11", "12", "13", "14", "15", "16"};
-    CHECK((unsigned)status < sizeof(digits) / sizeof(digits[0]));
+    CHECK((unsigned)status < COUNT(digits));
     return bytes_str(digits[status]);
 }
 

@@ -7,6 +7,7 @@
  * h1_server.c, after it is over. */
 #include "rpc/conn_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/number.h"
 
@@ -367,7 +368,7 @@ static struct http_header *with_cors(struct http_exchange *self, const struct ht
     for (size_t i = 0; i < *count; i++)
         all[i] = headers[i];
     memcpy(all + *count, cors, sizeof(cors));
-    *count += sizeof(cors) / sizeof(cors[0]);
+    *count += COUNT(cors);
     return all;
 }
 

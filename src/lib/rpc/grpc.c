@@ -1,5 +1,6 @@
 #include "rpc/grpc.h"
 
+#include "base/array.h"
 #include "base/number.h"
 #include "base/percent.h"
 
@@ -14,8 +15,7 @@ static const char *const status_names[] = {
 
 const char *grpc_status_name(unsigned status)
 {
-    return status < sizeof(status_names) / sizeof(status_names[0]) ? status_names[status]
-                                                                   : "Unknown";
+    return status < COUNT(status_names) ? status_names[status] : "Unknown";
 }
 
 /* ---- grpc-timeout ----------------------------------------------------------------------- */
@@ -27,7 +27,7 @@ static const struct {
     {'n', 1ULL},          {'u', 1000ULL},        {'m', 1000000ULL},
     {'S', 1000000000ULL}, {'M', 60000000000ULL}, {'H', 3600000000000ULL},
 };
-#define TIMEOUT_UNITS      (sizeof(timeout_units) / sizeof(timeout_units[0]))
+#define TIMEOUT_UNITS      COUNT(timeout_units)
 #define TIMEOUT_DIGITS_MAX 8
 
 err grpc_timeout_parse(struct bytes text, uint64_t *ret_timeout_ms)
@@ -149,7 +149,7 @@ bool grpc_agent_parses_streams(struct bytes user_agent)
     size_t last = user_agent.len;
     while (last > 0 && user_agent.data[last - 1] != ' ')
         last--;
-    for (size_t i = 0; last < user_agent.len && i < sizeof(libraries) / sizeof(libraries[0]); i++)
+    for (size_t i = 0; last < user_agent.len && i < COUNT(libraries); i++)
         if (bytes_has_prefix(bytes_skip(user_agent, last), bytes_str(libraries[i])))
             return true;
     return false;

@@ -8,6 +8,7 @@
  * would reset those streams. */
 #include "rpc/h2_link.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 /* The stream window while a connection buffers too many incomplete messages. Small requests still
@@ -23,7 +24,7 @@ void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings
                     uint32_t stream_bytes)
 {
     nghttp2_settings_entry all[8];
-    CHECK(count < sizeof(all) / sizeof(all[0]));
+    CHECK(count < COUNT(all));
     memcpy(all, settings, count * sizeof(all[0]));
     all[count] = (nghttp2_settings_entry){NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, stream_bytes};
     self->window = (struct h2_window){.full_bytes = stream_bytes, .stream_bytes = stream_bytes};

@@ -1,5 +1,7 @@
 #include "rpc/http.h"
 
+#include "base/array.h"
+
 const char *http_status_text(unsigned status)
 {
     static const struct {
@@ -38,7 +40,7 @@ const char *http_status_text(unsigned status)
         {504, "Gateway Timeout"},
         {505, "HTTP Version Not Supported"},
     };
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+    for (size_t i = 0; i < COUNT(known); i++) {
         if (known[i].status == status)
             return known[i].text;
     }

@@ -1,5 +1,6 @@
 #include "rpc/out.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <stdlib.h>
@@ -214,8 +215,7 @@ err rpc_data_source_copy(const struct rpc_data_source *self, uint8_t *to, size_t
     struct iovec iov[64];
     while (len > 0) {
         size_t room = len < sizeof(scratch) ? len : sizeof(scratch);
-        struct rpc_slice slice = {
-            .iov = iov, .max = sizeof(iov) / sizeof(iov[0]), .room = room, .scratch = scratch};
+        struct rpc_slice slice = {.iov = iov, .max = COUNT(iov), .room = room, .scratch = scratch};
         TRY(self->ops->produce(self->ctx, &slice));
         if (slice.room == room)
             return ERR_CORRUPT;

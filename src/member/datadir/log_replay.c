@@ -1,5 +1,6 @@
 #include "datadir/log_replay.h"
 
+#include "base/array.h"
 #include "raft/codec.h"
 #include "raft/conf_codec.h"
 #include "raft/confchange.h"
@@ -171,8 +172,8 @@ err log_replay_conf(struct wal_log *log, uint64_t index, struct bytes stored,
         return ERR_CORRUPT;
     while (at <= last) {
         size_t count;
-        TRY(wal_log_entries(log, at, last + 1, (uint64_t)16 << 20,
-                            sizeof(entries) / sizeof(entries[0]), entries, &count));
+        TRY(wal_log_entries(log, at, last + 1, (uint64_t)16 << 20, COUNT(entries), entries,
+                            &count));
         err e = OK;
         for (size_t i = 0; i < count && err_ok(e); i++)
             e = change_conf(&entries[i], &conf);

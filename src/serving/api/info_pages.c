@@ -7,6 +7,7 @@
 #include "base/metrics.h"
 #include "conns/compressed.h"
 #include "front/pages.h"
+#include "wire/json_writer.h"
 
 /* The metrics page is written in slices of this size, so that other requests need not wait. */
 #define METRICS_SLICE_BYTES ((size_t)16 << 10)
@@ -28,12 +29,15 @@ static void serve_version(struct request *request, struct bytes request_body)
     char cluster[CLUSTER_VERSION_TEXT_MAX], storage[CLUSTER_VERSION_TEXT_MAX];
     struct buf body;
     buf_init(&body, 4096);
-    err e = buf_printf(&body, "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":\"%s\"}",
-                       ETCD_VERSION, cluster_version_text(view->version, cluster),
-                       view->storage_version.major
-                           ? cluster_version_text(view->storage_version, storage)
-                           : "unknown");
-    pages_answer_buf(request, 200, "application/json", &body, e);
+    struct json_writer json = json_writer_of(&body);
+    json_begin_object(&json, NULL);
+    json_put_text(&json, "etcdserver", ETCD_VERSION);
+    json_put_text(&json, "etcdcluster", cluster_version_text(view->version, cluster));
+    json_put_text(&json, "storage",
+                  view->storage_version.major ? cluster_version_text(view->storage_version, storage)
+                                              : "unknown");
+    json_end_object(&json);
+    pages_answer_buf(request, 200, "application/json", &body, json.failure);
 }
 
 /* The metrics that etcd keeps about the metrics page itself. */

@@ -6,6 +6,7 @@
  *     head │ event │ event │ …          taken <= shown; between the two: `items`, by event */
 #include "api/watch_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "front/store_source.h"
 
@@ -36,7 +37,8 @@ struct large {
     struct item cut;           /* the last event that did not fit its slice */
     uint64_t gap_from, gap_to; /* seqs without an event, which were read before a miss */
     struct item *items;
-    unsigned item_count, item_cap;
+    unsigned item_count;
+    size_t item_cap;
     size_t head_len;
     uint8_t head[WATCH_HEAD_BYTES_MAX];
     uint8_t span[];
@@ -47,11 +49,7 @@ static void push_item(struct large *self, uint64_t next, size_t bytes)
 {
     if (self->item_count && self->items[self->item_count - 1].next == next)
         return;
-    if (self->item_count == self->item_cap) {
-        self->item_cap = self->item_cap ? self->item_cap * 2 : 8;
-        self->items = realloc(self->items, self->item_cap * sizeof(self->items[0]));
-        CHECK(self->items);
-    }
+    self->items = array_grow(self->items, self->item_count, &self->item_cap, sizeof(*self->items));
     self->items[self->item_count++] = (struct item){next, bytes};
 }
 

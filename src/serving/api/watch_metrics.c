@@ -1,6 +1,8 @@
 /* Names and labels are those of etcd: tests/facts/metrics.tsv. */
 #include "api/watch_internal.h"
 
+#include "base/array.h"
+
 static struct metric streams = {.name = "etcd_debugging_mvcc_watch_stream_total",
                                 .help = "Watch streams.",
                                 .kind = METRIC_GAUGE};
@@ -36,7 +38,7 @@ void watch_metrics_init(void)
 {
     struct metric *all[] = {&streams,   &watchers,  &slow,       &events,     &pending,
                             &of_events, &per_event, &of_control, &of_progress};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < COUNT(all); i++)
         metric_register(all[i]);
 }
 
@@ -54,7 +56,7 @@ void watch_metrics_count(struct watch_front *self)
                       {&slow, now.behind, before->behind},
                       {&events, now.events, before->events},
                       {&pending, now.pending, before->pending}};
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+    for (size_t i = 0; i < COUNT(rows); i++)
         if (rows[i].now != rows[i].before)
             metric_add(rows[i].metric, (int64_t)(rows[i].now - rows[i].before));
     self->counted = now;

@@ -1,5 +1,6 @@
 #include "front/audit.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "front/service.h"
@@ -31,7 +32,7 @@ static bool is_recorded(const struct method *method, const ProtobufCMessage *mes
     if (method->rule == AUTH_RULE_ALARM)
         return ((const Etcdserverpb__AlarmRequest *)message)->action !=
                ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
-    for (size_t i = 0; i < sizeof(reading_methods) / sizeof(reading_methods[0]); i++)
+    for (size_t i = 0; i < COUNT(reading_methods); i++)
         if (strcmp(method->name, reading_methods[i]) == 0)
             return false;
     return true;

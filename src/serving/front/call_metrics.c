@@ -1,5 +1,6 @@
 #include "front/call_metrics.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/metrics.h"
 
@@ -212,7 +213,7 @@ struct method_metrics *call_metrics_new(const struct method *method)
                                   .kind = METRIC_HISTOGRAM,
                                   .labels = plain,
                                   .bounds = took_bounds,
-                                  .bucket_count = sizeof(took_bounds) / sizeof(took_bounds[0])};
+                                  .bucket_count = COUNT(took_bounds)};
         metric_register(&m->took);
     }
     for (unsigned outcome = 0; method->duration_label && outcome < 2; outcome++)

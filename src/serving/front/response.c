@@ -1,11 +1,13 @@
 /* Sends a request's answer or error, as gRPC or as the gateway's JSON, and counts the call. */
 #include "front/front_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "front/store_source.h"
 #include "wire/encode.h"
 #include "wire/json.h"
+#include "wire/json_writer.h"
 
 static void tell_slow(const struct request *self, unsigned code, uint64_t took_ns)
 {
@@ -61,7 +63,7 @@ static unsigned http_status_of(unsigned code)
 {
     static const uint16_t statuses[] = {200, 499, 500, 400, 504, 404, 409, 403, 429,
                                         400, 409, 400, 501, 500, 503, 500, 401};
-    return code < sizeof(statuses) / sizeof(statuses[0]) ? statuses[code] : 500;
+    return code < COUNT(statuses) ? statuses[code] : 500;
 }
 
 /* Has the fields of etcd 3.7, and those that etcd dropped in 3.6. Older clients, such as Patroni's,
@@ -69,14 +71,23 @@ static unsigned http_status_of(unsigned code)
 static err error_put(struct buf *out, unsigned code, struct bytes text, bool in_stream)
 {
     unsigned status = http_status_of(code);
-    TRY(buf_printf(out, "%s{\"code\":%u,\"message\":", in_stream ? "{\"error\":" : "", code));
-    TRY(wire_json_write_string(text, WIRE_JSON_GATEWAY, out));
+    struct json_writer json = {.out = out, .form = WIRE_JSON_GATEWAY};
+    json_begin_object(&json, NULL);
     if (in_stream)
-        return buf_printf(out, ",\"grpc_code\":%u,\"http_code\":%u,\"http_status\":\"%s\"}}\n",
-                          code, status, http_status_text(status));
-    TRY(buf_append(out, BYTES_LIT(",\"error\":")));
-    TRY(wire_json_write_string(text, WIRE_JSON_GATEWAY, out));
-    return buf_append(out, BYTES_LIT("}"));
+        json_begin_object(&json, "error");
+    json_put_uint(&json, "code", code);
+    json_put_string(&json, "message", text);
+    if (!in_stream) {
+        json_put_string(&json, "error", text);
+        json_end_object(&json);
+        return json.failure;
+    }
+    json_put_uint(&json, "grpc_code", code);
+    json_put_uint(&json, "http_code", status);
+    json_put_text(&json, "http_status", http_status_text(status));
+    json_end_object(&json);
+    json_end_object(&json);
+    return json_end_line(&json);
 }
 
 static void exchange_fail(struct request *self, unsigned code, struct bytes text)

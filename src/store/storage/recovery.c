@@ -16,6 +16,7 @@
  *    mvcc_index_load could take the output of one.
  *  - A start checks the rows on a second thread while it loads the index. Values are loaded
  *    after the start. The rows wait for the disk, and the index for the processor. */
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/check.h"
 #include "base/crc.h"
@@ -467,7 +468,7 @@ static void sealed_request(struct storage_store *store, const struct segment_nam
         size_t bytes;
     } heads[] = {
         {".seg", SEGMENT_HEADER_BYTES}, {".row", PAGES_PIECE_BYTES}, {".dead", PAGES_PIECE_BYTES}};
-    for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++) {
+    for (size_t i = 0; i < COUNT(heads); i++) {
         char file[SEGMENT_NAME_BYTES];
         struct bytes map;
         segment_name_print(name, heads[i].suffix, file);

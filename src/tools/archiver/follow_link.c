@@ -1,6 +1,7 @@
 #include "archiver/follow_link.h"
 
 #include "archive/object.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/crc.h"
 #include "client/metrics_page.h"
@@ -24,7 +25,7 @@ err link_fail(struct link *self, const char *format, ...)
 const char *link_login_advice(struct bytes error)
 {
     const err refusals[] = {ERR_USER_EMPTY, ERR_AUTH_FAILED, ERR_PERMISSION_DENIED};
-    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]) && error.len; i++)
+    for (size_t i = 0; i < COUNT(refusals) && error.len; i++)
         if (memmem(error.data, error.len, err_text(refusals[i]), strlen(err_text(refusals[i]))))
             return "; authentication is on, and a backup needs the role root: set "
                    "ETCDCTL_USER='root:PASSWORD' in backup.secrets";

@@ -1,5 +1,6 @@
 #include "archiver/follow_metrics.h"
 
+#include "base/array.h"
 #include "base/clock.h"
 
 /* The archive is not healthy if a check or a change is overdue by so much. */
@@ -96,7 +97,7 @@ void follow_metrics_begin(uint64_t interval_ms)
         &m->prunings,      &m->cluster_errors, &m->target_errors, &m->passed_drills,
         &m->failed_drills, &m->drill_skipped,  &m->merges,        &m->past_drill_failed,
         &m->oldest_time,   &m->lost,           &m->merge_failed,  &m->merge_refused};
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+    for (size_t i = 0; i < COUNT(all); i++)
         metric_register(all[i]);
     follow_metrics_set_current(clock_mono_ms());
     age_ms_max = 2 * interval_ms + OVERDUE_MS;

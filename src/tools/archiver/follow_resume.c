@@ -11,6 +11,7 @@
 #include "archive/writer.h"
 #include "archiver/follow_known.h"
 #include "archiver/follow_metrics.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -189,7 +190,7 @@ static err check_encryption(struct follow_resume *self, const struct archive_nam
     if (base->timeline)
         TRY(archive_walk(archive, base->timeline, ARCHIVE_CHANGES, base->after, keep_name,
                          changes));
-    for (size_t i = 0; i < sizeof(newest) / sizeof(newest[0]) && newest[i].timeline; i++) {
+    for (size_t i = 0; i < COUNT(newest) && newest[i].timeline; i++) {
         err e = archive_get_head(archive, &newest[i], &head);
         if (err_is(e, ERR_UNREACHABLE) || (e.code && objects_lacks_keys(archive->objects)))
             return e;

@@ -1,5 +1,6 @@
 #include "doctor/judge_internal.h"
 
+#include "base/array.h"
 #include "base/size.h"
 #include "doctor/adapter.h"
 
@@ -40,7 +41,7 @@ void doctor_judge(const struct charts *charts, const struct host_facts *host, st
     for (size_t i = 0; i < listed.count; i++)
         listed.items[i] = adapter_list_problems(listed.items[i], out->arena);
     const struct review self = {.charts = &listed, .host = host, .out = out, .arena = out->arena};
-    for (size_t i = 0; i < sizeof(subjects) / sizeof(subjects[0]); i++) {
+    for (size_t i = 0; i < COUNT(subjects); i++) {
         size_t before = out->count;
         const char *name = subjects[i].name, *sound = subjects[i].run(&self);
         if (out->count == before)

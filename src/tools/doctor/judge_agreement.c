@@ -4,6 +4,7 @@
  * with data ignores them, and they go stale as members change. */
 #include "doctor/judge_internal.h"
 
+#include "base/array.h"
 #include "datadir/newest.h"
 #include "datadir/remedy.h"
 #include "state/history.h"
@@ -86,7 +87,7 @@ static void judge_setting(const struct review *self, const char *flag)
     enum finding_level level = FINDING_WARN;
     if (!text)
         return;
-    for (size_t i = 0; i < sizeof(harms) / sizeof(harms[0]); i++) {
+    for (size_t i = 0; i < COUNT(harms); i++) {
         if (strcmp(harms[i].flag, flag) == 0) {
             level = harms[i].level;
             text = TEXT(self, "%s, so %s", text, harms[i].harm);

@@ -1,6 +1,7 @@
 /* The disks under the data and the log. */
 #include "doctor/judge_internal.h"
 
+#include "base/array.h"
 #include "base/size.h"
 #include "storage/disk_need.h"
 
@@ -34,7 +35,7 @@ static const char *size_of(const struct review *self, uint64_t bytes)
 static void judge_file_system(const struct review *self, const Doctorpb__Chart *chart,
                               const Doctorpb__Disk *disk)
 {
-    for (size_t i = 0; i < sizeof(unfit) / sizeof(unfit[0]); i++)
+    for (size_t i = 0; i < COUNT(unfit); i++)
         if (disk->type == unfit[i].type)
             review_say(self, FINDING_WARN, "file-system", chart->name,
                        TEXT(self, "--%s is on %s, %s", disk->flag, unfit[i].name, unfit[i].harm),

@@ -169,6 +169,7 @@ static const struct {
     const char *since, *text, *affected, *remedy;
 } client_changes[] = {
 #define CHANGE(...) {__VA_ARGS__},
+#include "base/array.h"
 #include "doctor/client_changes_table.h"
 #undef CHANGE
 };
@@ -182,7 +183,7 @@ static bool predates(struct host *host, const struct predecessor *old, const cha
 
 static void compare_for_clients(struct host *host, const struct predecessor *old)
 {
-    for (size_t i = 0; i < sizeof(client_changes) / sizeof(client_changes[0]); i++)
+    for (size_t i = 0; i < COUNT(client_changes); i++)
         if (predates(host, old, client_changes[i].since) &&
             (client_changes[i].scope == ALWAYS || !host->is_auth_off))
             host_say(host, FINDING_WARN, "change",
@@ -215,7 +216,7 @@ static const struct {
 static void compare_defaults(struct host *host, const struct predecessor *old)
 {
     const struct config *config = &host->config;
-    for (size_t i = 0; i < sizeof(defaults) / sizeof(defaults[0]); i++)
+    for (size_t i = 0; i < COUNT(defaults); i++)
         if (is_etcd_until(old, defaults[i].until) &&
             (defaults[i].unless == CONFIG_COUNT || !config->is_set[defaults[i].unless]))
             host_say(host, FINDING_WARN, "change",

@@ -1,5 +1,6 @@
 #include "snapshot/snapshot_output.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/crc.h"
 #include "base/seed.h"
@@ -40,7 +41,7 @@ static err open_named(struct snapshot_output *self)
                 FILE_MODE, &self->file.file));
     self->has_name = true;
     named_scratch = self->scratch;
-    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++)
+    for (size_t i = 0; i < COUNT(ends); i++)
         if (signal(ends[i], on_end) == SIG_IGN) /* nohup */
             (void)signal(ends[i], SIG_IGN);
     return OK;
