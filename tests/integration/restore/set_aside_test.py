@@ -5,6 +5,7 @@
 import errno
 import filecmp
 import itertools
+import json
 import os
 import re
 import shutil
@@ -140,6 +141,72 @@ def running_member_is_not_moved():
             hosts.verify()
 
 
+def set_aside(hosts, data, wal, **more):
+    return run(hosts.etcdctl, "set-aside", "--config=/dev/null", "--data-dir", data, "--wal-dir", wal, **more)
+
+
+def only_a_stopped_member_is_set_aside_and_the_doctor_lists_it():
+    with Hosts(ETCD, 1) as hosts:
+        member, = hosts.members
+        hosts.write(3)
+        assert "stop it first" in set_aside(hosts, member.dir, member.wal, status=1).stderr
+        assert os.listdir(member.dir) == ["member"]
+        hosts.verify()
+        member.stop()
+        said = set_aside(hosts, member.dir, member.wal).stdout
+        folder, = Path(member.dir).glob("member.replaced/*")
+        assert str(folder) in said and list(folder.glob("wal.copy/*.wal")) and not os.listdir(member.wal), said
+        before = files_in(member.dir)
+        assert "holds no member" in set_aside(hosts, member.dir, member.wal).stdout
+        assert files_in(member.dir) == before
+        report = json.loads(run(ETCD, "doctor", "-w", "json", *member.args()[1:], status=None).stdout)
+        kept = [finding for finding in report["findings"] if finding["rule"] == "set-aside"]
+        assert len(kept) == 1 and str(folder) in kept[0]["text"] and kept[0]["values"]["bytes"] > 0, report
+
+
+def mistyped_folder_keeps_its_owner():
+    if os.geteuid() or run("id", "etcd", status=None).returncode:
+        return skip_part("only root gives folders to the user etcd")
+    with Hosts(ETCD, 0) as hosts:
+        other = Path(hosts.dir, "other")
+        other.mkdir()
+        assert "holds no member" in set_aside(hosts, other, "").stdout
+        assert other.stat().st_uid == 0
+    return None
+
+
+def check_changes_nothing():
+    with Hosts(ETCD, 1) as hosts:
+        member, = hosts.members
+        snapshot = save_and_write(hosts)
+        assert "can be restored" in restore(hosts, snapshot, "--check").stdout
+        assert os.listdir(member.dir) == ["member"]
+        hosts.write(1)
+        hosts.verify()
+        member.stop()
+        before, cut, new = files_in(member.dir, member.wal), Path(hosts.dir, "cut.db"), Path(hosts.dir, "new")
+        cut.write_bytes(snapshot.read_bytes()[:-4096])
+        restore(hosts, snapshot, "--check")
+        restore(hosts, cut, "--check", status=1)
+        restore(hosts, snapshot, "--check", "--data-dir", new / "data", "--wal-dir", new / "wal")
+        assert files_in(member.dir, member.wal) == before and os.listdir(member.dir) == ["member"] and not new.exists()
+
+
+def check_refuses_a_small_disk():
+    if os.geteuid():
+        return skip_part("mounts need root")
+    with Hosts(ETCD, 1) as hosts:
+        snapshot, point = save_and_write(hosts), Path(hosts.dir, "small")
+        point.mkdir()
+        disks.must("mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", str(point))
+        try:
+            said = restore(hosts, snapshot, "--check", "--data-dir", point / "data", "--wal-dir=", status=1).stderr
+            assert "MiB of disk space" in said and "8 MiB are free" in said and not os.listdir(point), said
+        finally:
+            disks.run("umount", str(point))
+    return None
+
+
 def mounted_disk_is_not_moved():
     if os.geteuid():
         return skip_part("mounts need root")
@@ -162,5 +229,7 @@ def mounted_disk_is_not_moved():
 if os.geteuid() == 0:
     disks.hide_mounts()
 run_cases([each_call_fails, each_call_fails_with_the_log_inside, folder_is_put_back_without_its_log,
-           data_that_kills_its_reader_is_set_aside, running_member_is_not_moved, mounted_disk_is_not_moved], at_once=2)
+           data_that_kills_its_reader_is_set_aside, running_member_is_not_moved, mounted_disk_is_not_moved,
+           only_a_stopped_member_is_set_aside_and_the_doctor_lists_it, mistyped_folder_keeps_its_owner,
+           check_changes_nothing, check_refuses_a_small_disk], at_once=2)
 leave()
