@@ -77,6 +77,16 @@ static const char *moment_text(const struct commands *self, const Recoverpb__Sou
                 doctor_age_text(self->facts->time_s - time_s, self->arena));
 }
 
+/* A new moment replaces the whole wish, so its keys are named again. */
+static const char *keys_flag(const struct commands *self)
+{
+    const Recoverpb__Wish *wish = self->facts->wish;
+    if (!wish || !wish->has_keys)
+        return "";
+    const char *keys = arena_copy_str(self->arena, bytes_of(wish->keys.data, wish->keys.len));
+    return TEXT(" --keys=%s", text_shell_word(keys, self->arena));
+}
+
 static void offer_backups(const struct commands *self)
 {
     for (size_t i = 0; i < self->facts->n_sources; i++) {
@@ -84,7 +94,7 @@ static void offer_backups(const struct commands *self)
         if (source_is_backup(source) && source->revision &&
             strcmp(source->host, self->invocation->machine) == 0)
             offer(self, TEXT("%s, from %s", moment_text(self, source), source_text(self, source)),
-                  commands_wish_for(source, self->arena));
+                  TEXT("%s%s", commands_wish_for(source, self->arena), keys_flag(self)));
     }
     if (self->advice->n_answers)
         self->advice->question = TEXT("Which moment do you want?");
@@ -147,6 +157,8 @@ static const char *happened(const struct commands *self, host_set more)
     const struct side *side = self->plan->side;
     const char *states = states_text(self, (side && side->lister ? side->listed : all_hosts(self)) |
                                                more | self->plan->strays);
+    if (!side && self->facts->keep[0])
+        return TEXT("No host that was seen with data is named %s; %s.", self->facts->keep, states);
     return side && side->has_leader ? TEXT("The cluster serves; %s.", states)
            : side && side->usable   ? TEXT("The cluster has no leader: %s.", states)
                                     : TEXT("No member can run with its data: %s.", states);

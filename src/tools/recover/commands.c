@@ -152,10 +152,13 @@ static int holder_of(const struct commands *self, const Recoverpb__Source *sourc
     return facts_find(self->facts, &(Recoverpb__Host){.name = source->host});
 }
 
-/* In root's home folder, because a snapshot holds all values and password hashes. */
+/* In root's home folder, because a snapshot holds all values and password hashes. The steps delete
+ * it, so it must not be the source, which may be left from an earlier attempt. */
 static const char *file_name(const struct commands *self, const Recoverpb__Source *source)
 {
-    return TEXT("etcd-recover-%" PRId64 ".db", source->revision);
+    const char *name = TEXT("etcd-recover-%" PRId64 ".db", source->revision);
+    return strstr(source->place, name) ? TEXT("etcd-recover-%" PRId64 "-2.db", source->revision)
+                                       : name;
 }
 
 static const char *login_at(const struct commands *self, int index)
@@ -173,11 +176,16 @@ static void make_file(const struct commands *self, const Recoverpb__Source *sour
     const char *file = TEXT("~/%s", file_name(self, source)), *place = WORD(source->place);
     const char *config = source->config[0] ? TEXT(" --config %s", WORD(source->config)) : "";
     const char *command = TEXT("install -m 600 %s %s", place, file);
+    /* The archive may have grown since an earlier run saw it. */
+    bool wants_newest = self->plan->kind == PLAN_RESTORE && !self->facts->wish;
     char until[TIME_TEXT_BYTES];
     (void)time_text_format(source->until_ms * NS_PER_MS, until);
     if (source->until_ms)
         command = TEXT("etcd-backup snapshot%s %s %s --time %s --timeline %" PRIu32, config, place,
                        file, until, source->timeline);
+    else if (SOURCE_IS(source, ARCHIVE) && wants_newest)
+        command = TEXT("etcd-backup snapshot%s %s %s --timeline %" PRIu32, config, place, file,
+                       source->timeline);
     else if (SOURCE_IS(source, ARCHIVE))
         command = TEXT("etcd-backup snapshot%s %s %s%s", config, place, file,
                        commands_wish_for(source, self->arena));

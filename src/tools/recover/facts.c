@@ -1,5 +1,6 @@
 #include "recover/facts.h"
 
+#include "base/crc.h"
 #include "state/history.h"
 #include "wire/base64.h"
 #include "wire/decode.h"
@@ -8,6 +9,8 @@
 #include <sys/param.h>
 
 #define SOURCES_MAX 1024
+/* People copy the text, and most cuts and typing errors would leave a valid message. */
+#define CHECKSUM_BYTES 4
 
 static bool share_a_url(const Recoverpb__Host *a, const Recoverpb__Host *b)
 {
@@ -266,7 +269,12 @@ Recoverpb__Facts *facts_to_hand_on(const Recoverpb__Facts *self, bool is_after_s
 
 const char *facts_format(const Recoverpb__Facts *self, struct arena *arena)
 {
-    return base64_text(wire_encode_arena(&self->base, arena), arena);
+    const struct bytes message = wire_encode_arena(&self->base, arena);
+    uint8_t *bytes = arena_alloc_bytes(arena, message.len + CHECKSUM_BYTES);
+    if (message.len)
+        memcpy(bytes, message.data, message.len);
+    bytes_put_le32(bytes + message.len, crc32c(0, message));
+    return base64_text(bytes_of(bytes, message.len + CHECKSUM_BYTES), arena);
 }
 
 err facts_parse(const char *text, int64_t now_s, struct arena *arena, Recoverpb__Facts **ret_facts)
@@ -275,6 +283,13 @@ err facts_parse(const char *text, int64_t now_s, struct arena *arena, Recoverpb_
     size_t len;
     Recoverpb__Facts *self;
     TRY(base64_read(bytes_str(text), bytes, &len));
+    if (*text) {
+        if (len < CHECKSUM_BYTES)
+            return ERR_SYNTAX;
+        len -= CHECKSUM_BYTES;
+        if (bytes_get_le32(bytes + len) != crc32c(0, bytes_of(bytes, len)))
+            return ERR_SYNTAX;
+    }
     TRY(wire_decode(&recoverpb__facts__descriptor, bytes_of(bytes, len), arena, NULL,
                     WIRE_OUT(&self), NULL));
     if (self->n_hosts > FACTS_HOSTS_MAX || self->n_sources > SOURCES_MAX)

@@ -48,7 +48,7 @@ struct log_end facts_log_end(const Recoverpb__Host *host);
  */
 Recoverpb__Facts *facts_to_hand_on(const Recoverpb__Facts *self, bool is_after_step,
                                    struct arena *arena);
-/* As one word for a shell. */
+/* As one word for a shell, with a checksum. */
 const char *facts_format(const Recoverpb__Facts *self, struct arena *arena);
 /* An empty text has no facts. Outdated states are dropped. Fails: ERR_SYNTAX, ERR_LIMIT. */
 err facts_parse(const char *text, int64_t now_s, struct arena *arena, Recoverpb__Facts **ret_facts);

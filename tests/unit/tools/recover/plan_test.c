@@ -164,6 +164,8 @@ static void check_advice(struct world *self)
     const Recoverpb__Advice *advice = advice_make(self->facts, &invocation, &self->arena);
     const enum plan_kind kind = self->plan.kind;
     assert_true(err_ok(advice_put_text(advice, &self->arena, &text)) && advice->happened[0]);
+    if (kind == PLAN_VISIT && self->facts->keep[0] && !self->plan.side) /* others may serve */
+        assert_non_null(strstr(advice->happened, "No host that was seen with data is named"));
     if (kind != PLAN_HEALTHY && kind != PLAN_CANNOT_TELL)
         assert_true(advice->n_steps || advice->n_answers);
     for (size_t i = 0; i < advice->n_steps; i++) {
@@ -214,8 +216,92 @@ static void test_what_was_seen_long_ago_is_asked_again(void **state)
     assert_true(HOST_IS(facts->hosts[0], EMPTY) && !facts->hosts[0]->is_here);
     assert_true(err_ok(facts_parse(seen, FACTS_LIFE_S + 1, &world.arena, &facts)));
     assert_true(HOST_IS(facts->hosts[0], SILENT));
-    assert_false(
-        err_ok(facts_parse(arena_printf(&world.arena, "%.20s", seen), 0, &world.arena, &facts)));
+    arena_done(&world.arena);
+}
+
+/* All three hosts are empty, and the archive has revision 30. */
+static void world_of_lost_data(struct world *self)
+{
+    arena_init(&self->arena, 1 << 16);
+    self->facts = RECOVER_NEW(&self->arena, Facts, facts);
+    for (unsigned i = 0; i < HOSTS; i++)
+        add_host(self, i, &(struct condition){STATE(EMPTY)}, i == 0);
+    add_source(self, RECOVERPB__SOURCE__KIND__ARCHIVE, chart_text(&self->arena, "admin"), 30);
+    self->facts->sources[0]->place = chart_text(&self->arena, "/archive");
+    self->facts->sources[0]->timeline = 2;
+}
+
+static const Recoverpb__Advice *advise(struct world *self)
+{
+    const struct invocation invocation = {chart_text(&self->arena, "admin"), "", "", ""};
+    return advice_make(self->facts, &invocation, &self->arena);
+}
+
+/* Either could hide a backup, or make an older survivor the newest. */
+static void test_cut_or_mistyped_facts_are_refused(void **state)
+{
+    static struct world world;
+    Recoverpb__Facts *facts;
+    world_of_lost_data(&world);
+    const char *seen =
+        facts_format(facts_to_hand_on(world.facts, false, &world.arena), &world.arena);
+    /* The last letter may have bits that mean nothing. */
+    for (size_t at = 0; at + 1 < strcspn(seen, "="); at++) {
+        char *text = chart_text(&world.arena, seen);
+        text[at] = text[at] == 'A' ? 'B' : 'A';
+        assert_false(err_ok(facts_parse(text, 0, &world.arena, &facts)));
+        text[at] = seen[at];
+        text[at + 1] = 0;
+        assert_false(err_ok(facts_parse(text, 0, &world.arena, &facts)));
+    }
+    assert_true(err_ok(facts_parse(seen, 0, &world.arena, &facts)) && facts->n_sources == 1);
+    assert_true(err_ok(facts_parse("", 0, &world.arena, &facts)) && facts->n_hosts == 0);
+    arena_done(&world.arena);
+}
+
+static void test_restore_takes_what_the_archive_has_got_since_it_was_seen(void **state)
+{
+    static struct world world;
+    world_of_lost_data(&world);
+    assert_string_equal(advise(&world)->steps[0]->command,
+                        "etcd-backup snapshot /archive ~/etcd-recover-30.db --timeline 2");
+    world.facts->wish = RECOVER_NEW(&world.arena, Wish, wish);
+    world.facts->wish->revision = 30;
+    assert_string_equal(advise(&world)->steps[0]->command,
+                        "etcd-backup snapshot /archive ~/etcd-recover-30.db --rev 30 --timeline 2");
+    arena_done(&world.arena);
+}
+
+/* The steps end by deleting their own file. */
+static void test_file_of_an_earlier_attempt_is_kept(void **state)
+{
+    static struct world world;
+    world_of_lost_data(&world);
+    world.facts->sources[0]->kind = RECOVERPB__SOURCE__KIND__FILE;
+    world.facts->sources[0]->place = chart_text(&world.arena, "/root/etcd-recover-30.db");
+    const Recoverpb__Advice *advice = advise(&world);
+    assert_string_equal(advice->situation, "lost-data");
+    for (size_t i = 0; i < advice->n_steps; i++)
+        assert_null(strstr(advice->steps[i]->command, "~/etcd-recover-30.db"));
+    arena_done(&world.arena);
+}
+
+/* Without --keys, the answer would lead to a restore of the whole cluster. */
+static void test_another_moment_is_offered_for_the_same_keys(void **state)
+{
+    static struct world world;
+    world_of_lost_data(&world);
+    world.facts->n_hosts = 0;
+    for (unsigned i = 0; i < HOSTS; i++)
+        add_host(&world, i, &conditions[0], false);
+    world.facts->sources[0]->is_wanted = false;
+    world.facts->wish = RECOVER_NEW(&world.arena, Wish, wish);
+    world.facts->wish->time = chart_text(&world.arena, "9h ago");
+    world.facts->wish->has_keys = true;
+    world.facts->wish->keys = (ProtobufCBinaryData){4, (uint8_t *)chart_text(&world.arena, "/a b")};
+    const Recoverpb__Advice *advice = advise(&world);
+    assert_int_equal(advice->n_answers, 1);
+    assert_non_null(strstr(advice->answers[0]->step->command, " --keys='/a b' "));
     arena_done(&world.arena);
 }
 
@@ -223,6 +309,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_all_small_clusters),
-        cmocka_unit_test(test_what_was_seen_long_ago_is_asked_again)};
+        cmocka_unit_test(test_what_was_seen_long_ago_is_asked_again),
+        cmocka_unit_test(test_cut_or_mistyped_facts_are_refused),
+        cmocka_unit_test(test_restore_takes_what_the_archive_has_got_since_it_was_seen),
+        cmocka_unit_test(test_file_of_an_earlier_attempt_is_kept),
+        cmocka_unit_test(test_another_moment_is_offered_for_the_same_keys)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
