@@ -2,6 +2,7 @@
 
 The test moves into a network and a mount namespace. There /etc/resolv.conf names this server on loopback, and no
 question can leave the machine."""
+import contextlib
 import os
 import socket
 import struct
@@ -52,3 +53,16 @@ def isolate(resolve):
     server = socket.socket(type=socket.SOCK_DGRAM)
     server.bind(("127.0.0.1", 53))
     threading.Thread(target=serve, args=(server, resolve), daemon=True).start()
+
+
+@contextlib.contextmanager
+def search_list(domains):
+    """Adds search domains to the resolv.conf of isolate()."""
+    assert os.environ.get("NAME_SERVER_ISOLATED") and os.stat("/etc/resolv.conf").st_nlink == 0, "it is the machine's"
+    with open("/etc/resolv.conf", "a") as settings:
+        size = settings.tell()
+        print("search", domains, file=settings, flush=True)
+        try:
+            yield
+        finally:
+            settings.truncate(size)

@@ -5,6 +5,7 @@
 #include <ares.h>
 #include <arpa/nameser.h>
 #include <poll.h>
+#include <resolv.h>
 #include <stdlib.h>
 
 /* c-ares doubles the wait for the second try, so a silent name server costs 6 s a name. */
@@ -17,9 +18,9 @@ struct question {
     struct arena *arena;
     const char *name;
     ares_channel channel;
-    const char **candidates; /* the name in each search domain, and as it is */
+    const char **candidates; /* the name in each search domain, and as it is; NULL: ares_search */
     size_t candidate_count, asked_count;
-    bool answered;
+    bool is_pending, answered;
     int status;
     struct bytes answer;
 };
@@ -69,47 +70,63 @@ err srv_records_parse(struct srv_records *self, struct bytes answer, bool tls, s
     return self->count > before ? OK : ERR_NOT_FOUND;
 }
 
-static void ask_next(struct question *question);
-
 /* If all candidates fail, the failure of the name as it was given is reported. */
 static void on_answer(void *ctx, int status, int timeouts, unsigned char *answer, int len)
 {
     struct question *question = ctx;
+    if (!question->is_pending) /* ares_destroy ends a lost query */
+        return;
     if (status == ARES_SUCCESS || question->candidates[question->asked_count - 1] == question->name)
         question->status = status;
     if (status == ARES_SUCCESS)
         question->answer = arena_copy(question->arena, bytes_of(answer, (size_t)len));
     question->answered =
         status == ARES_SUCCESS || question->asked_count == question->candidate_count;
-    if (!question->answered)
-        ask_next(question);
+    question->is_pending = false;
 }
 
+/* Not from on_answer: c-ares 1.34.8 can lose a query that a callback has begun. */
 static void ask_next(struct question *question)
 {
-    ares_query(question->channel, question->candidates[question->asked_count++], ns_c_in, ns_t_srv,
-               on_answer, question);
+    question->is_pending = true;
+    const char *name = question->candidates[question->asked_count++];
+    if (name)
+        ares_query(question->channel, name, ns_c_in, ns_t_srv, on_answer, question);
+    else
+        ares_search(question->channel, question->name, ns_c_in, ns_t_srv, on_answer, question);
 }
 
 /* In the order of resolv.conf(5). ares_search would give up at a search domain whose server fails
  * or refuses, where Go's resolver goes on. */
-static void search(struct question *question, ares_channel channel,
-                   const struct ares_options *resolver)
+static void plan_search(struct question *question, ares_channel channel,
+                        const struct __res_state *resolver)
 {
     const char *name = question->name;
     int dots = 0;
     for (const char *at = name; *at; at++)
         dots += *at == '.';
-    size_t domains = name[strlen(name) - 1] == '.' ? 0 : (size_t)resolver->ndomains;
-    bool goes_first = dots >= resolver->ndots;
+    size_t domains = 0;
+    while (name[strlen(name) - 1] != '.' && resolver->dnsrch[domains])
+        domains++;
+    bool goes_first = dots >= (int)resolver->ndots;
     question->channel = channel;
-    question->candidate_count = domains + 1;
-    question->candidates = ARENA_ARRAY(question->arena, const char *, domains + 1);
+    /* The C library shows only so many domains. If there may be more, c-ares tries them last. */
+    question->candidate_count = domains + 1 + (domains == MAXDNSRCH);
+    question->candidates = ARENA_ARRAY(question->arena, const char *, question->candidate_count);
+    question->candidates[question->candidate_count - 1] = NULL;
     question->candidates[goes_first ? 0 : domains] = name;
     for (size_t i = 0; i < domains; i++)
         question->candidates[goes_first + i] =
-            arena_printf(question->arena, "%s.%s", name, resolver->domains[i]);
-    ask_next(question);
+            arena_printf(question->arena, "%s.%s", name, resolver->dnsrch[i]);
+}
+
+static void go_on(struct question *question)
+{
+    /* ares_search begins its queries in callbacks. Without a timer, c-ares has lost this one. */
+    if (question->is_pending && !ares_timeout(question->channel, NULL, &(struct timeval){0}))
+        on_answer(question, ARES_ETIMEOUT, 0, NULL, 0);
+    while (!question->answered && !question->is_pending)
+        ask_next(question);
 }
 
 static void wait_for_sockets(ares_channel channel)
@@ -131,6 +148,8 @@ static void wait_for_sockets(ares_channel channel)
     ares_process_fd(channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD); /* timeouts */
 }
 
+/* The search domains come from the C library. ares_save_options lacks them since c-ares 1.22, and
+ * fills a struct that grows with the library, so a later one would write beyond ours. */
 static void ask_both(struct question *tls, struct question *plain)
 {
     struct ares_options options = {.timeout = TRY_TIMEOUT_MS, .tries = TRIES};
@@ -139,16 +158,20 @@ static void ask_both(struct question *tls, struct question *plain)
         ares_init_options(&channel, &options, ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES);
     if (tls->status != ARES_SUCCESS)
         return;
-    struct ares_options resolver = {0};
-    int saved;
-    tls->status = plain->status = ares_save_options(channel, &resolver, &saved);
+    struct __res_state resolver = {0};
+    tls->status = plain->status = res_ninit(&resolver) == 0 ? ARES_SUCCESS : ARES_EFILE;
     if (tls->status == ARES_SUCCESS) {
-        search(tls, channel, &resolver);
-        search(plain, channel, &resolver);
-        while (!tls->answered || !plain->answered)
+        plan_search(tls, channel, &resolver);
+        plan_search(plain, channel, &resolver);
+        for (;;) {
+            go_on(tls);
+            go_on(plain);
+            if (tls->answered && plain->answered)
+                break;
             wait_for_sockets(channel);
+        }
+        res_nclose(&resolver);
     }
-    ares_destroy_options(&resolver);
     ares_destroy(channel);
 }
 

@@ -5,7 +5,7 @@ import struct
 import sys
 
 from harness.cluster import Cluster
-from harness.name_server import NO_SUCH_NAME, REFUSED, SERVER_FAILURE, SRV, A, isolate
+from harness.name_server import NO_SUCH_NAME, REFUSED, SERVER_FAILURE, SRV, A, isolate, search_list
 from harness.pki import Cert
 from harness.proxies import Proxy, ctl, must_ctl
 from harness.raw import STATUS, Side, number_of
@@ -62,6 +62,14 @@ def search_domains(etcd):
         zone["_etcd-client._tcp.etcd.test" + suffix] = [record(member.client)]
         with cluster:
             assert ctl(etcd, DOMAIN, "put", "a", "b", environment=member.environment).stdout == "OK\n"
+
+
+def many_search_domains(etcd):
+    """A Pod may have 32, of which the C library shows six."""
+    with Cluster(etcd) as cluster, search_list("a b c d e f g good"):
+        zone.clear()
+        zone["_etcd-client._tcp.etcd.test.good"] = [record(cluster.members[0].client)]
+        assert ctl(etcd, DOMAIN, "put", "a", "b").stdout == "OK\n"
 
 
 def refusals(etcd):
@@ -129,4 +137,5 @@ def forged_records(etcd):
 
 if __name__ == "__main__":
     isolate(resolve)
-    leave(run_cases([members, search_domains, refusals, clients, forged_records], sys.argv[1], only=sys.argv[2:]))
+    leave(run_cases([members, search_domains, many_search_domains, refusals, clients, forged_records], sys.argv[1],
+                    only=sys.argv[2:]))

@@ -1,5 +1,5 @@
-"""Builds with conda-forge's newest gcc, protobuf-c, OpenSSL, nghttp2 and curl, and runs the tests that lean on them. No
-version is pinned, so this test can fail without a change of ours: users' systems will then soon do the same."""
+"""Builds with conda-forge's newest gcc, protobuf-c, OpenSSL, nghttp2, curl and c-ares, and runs the tests that lean on
+them. No version is pinned, so this test can fail without a change of ours: users' systems will then soon do the same."""
 import json
 import re
 import subprocess
@@ -12,11 +12,11 @@ from harness.verdict import leave, skip
 
 # The least versions, by environment. In a single one, curl and nghttp2 would hold OpenSSL back.
 PACKAGES = {"tools": {"gcc": "16", "openssl": "4.0", "protobuf-c": "1.5.2"},
-            "http": {"libnghttp2": "1.68", "libcurl": "8.23"}}
+            "http": {"libnghttp2": "1.68", "libcurl": "8.23", "c-ares": "1.34"}}
 TESTS = """rpc-bad_calls rpc-call rpc-data_source rpc-flood rpc-formats rpc-http1 rpc-http1_fetch
     rpc-http2 rpc-pings rpc-real-clients rpc-window
     tls-clusters tls-crowds tls-habits tls-reloading tls-settings tls-socket tls-surroundings tls-tools tls-verification
-    tls-providers objects-credentials objects-mock""".split()
+    tls-providers objects-credentials objects-mock proxy-srv""".split()
 
 
 def install(work):
@@ -44,7 +44,7 @@ def check_versions(work):
 
     libraries = json.loads(run("meson", "introspect", "--dependencies", work / "build").stdout)
     got = {library["name"]: library["version"] for library in libraries}
-    got |= {"openssl": got["libssl"], "protobuf-c": got["libprotobuf-c"]}
+    got |= {"openssl": got["libssl"], "protobuf-c": got["libprotobuf-c"], "c-ares": got["libcares"]}
     program = work / "build/src/cmd/etcd-backup"
     got["gcc"] = max(re.findall(r"GCC: .*\) (\S+)", run("readelf", "-p", ".comment", program).stdout), key=numbers)
     for name, least in (PACKAGES["tools"] | PACKAGES["http"]).items():
