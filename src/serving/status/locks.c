@@ -2,8 +2,9 @@
  * key NAME/LEASE that is attached to the lease which it names. Of all keys below NAME/, the one
  * that was created first holds the lock.
  *
- * This walks the keys that have a lease, in slices. It reports a lock when it meets the lock's
- * first contender in key order, so it need not remember which locks it has seen. */
+ * The list walks only the keys that have a lease, which are in the order of their leases. So it
+ * first collects the lowest names, one more than a page holds, and then reports those locks. Both
+ * steps run in slices. reply->found holds their folders, NAME/, each behind its length. */
 #include "status/parts.h"
 
 #include "base/budget.h"
@@ -15,16 +16,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOCKS_MAX    100
-#define FIRST_PLACES 5
-#define PAGE_PLACES  100
-#define QUEUE_MAX    10000 /* keys below one name that are looked at */
-#define SLICE_KEYS   2000
-#define SUFFIX_BYTES sizeof("/-8000000000000000")
+#define LOCKS_MAX     100
+#define FIRST_PLACES  5
+#define PAGE_PLACES   100
+#define QUEUE_MAX     10000 /* keys below one name that are looked at */
+#define SLICE_KEYS    2000
+#define NAMES_PER_KEY 20 /* comparisons that cost as much as the visit of a key */
+#define SUFFIX_BYTES  sizeof("/-8000000000000000")
 
 struct lock_list {
-    struct bytes prefix;
-    unsigned count;
+    struct bytes prefix, from;
+    bool has_walked;
+    unsigned found_count;
+    unsigned taken_count; /* of those found, in the second step */
+    size_t taken_bytes;
 };
 
 /* A key's place in the queue of a lock. */
@@ -42,30 +47,6 @@ static size_t contender_folder_len(struct bytes key, int64_t lease)
         (size_t)snprintf(suffix, sizeof(suffix), "/%s%" PRIx64, lease < 0 ? "-" : "", magnitude);
     bool matches = lease != 0 && key.len >= len && memcmp(bytes_end(key) - len, suffix, len) == 0;
     return matches ? key.len - len + 1 : 0;
-}
-
-/* Whether no other contender of the lock comes before this one in key order. */
-static bool is_first_contender(const struct tree_node *root, struct bytes key, size_t folder_len,
-                               unsigned *budget)
-{
-    struct mvcc_cursor at;
-    mvcc_cursor_seek(&at, root, bytes_of(key.data, folder_len));
-    for (unsigned i = 0; i < QUEUE_MAX; i++, mvcc_cursor_next(&at)) {
-        mvcc_cursor_skip_dead(&at, false);
-        if (!mvcc_cursor_valid(&at) || mvcc_cursor_compare(&at, key) >= 0)
-            return true;
-        budget_spend(budget, 1);
-        uint8_t other[STATUS_KEY_BYTES_MAX];
-        size_t len = mvcc_cursor_key_bytes(&at);
-        if (len >= sizeof(other))
-            continue;
-        struct mvcc_head head;
-        mvcc_cursor_head(&at, &head);
-        mvcc_cursor_key(&at, other);
-        if (contender_folder_len(bytes_of(other, len), head.lease) == folder_len)
-            return false;
-    }
-    return false;
 }
 
 static int compare_places(const void *left, const void *right)
@@ -149,22 +130,112 @@ err status_lock_put(struct status_reply *reply)
     return put_lock(reply, &span, skip, PAGE_PLACES, &budget);
 }
 
-/* Reports the lock, if this key is its first contender and the caller may read all of its keys. */
-static err visit(struct status_reply *reply, struct bytes key, int64_t lease, unsigned *budget)
+static struct bytes name_of(struct bytes folder)
+{
+    return bytes_of(folder.data, folder.len - 1);
+}
+
+/* Moves *at behind that folder. */
+static struct bytes next_found(const struct buf *found, size_t *at)
+{
+    struct bytes folder = {found->data + *at + sizeof(uint32_t), bytes_get_le32(found->data + *at)};
+    *at += sizeof(uint32_t) + folder.len;
+    return folder;
+}
+
+static err add_found(struct status_reply *reply, struct bytes folder)
 {
     struct lock_list *self = reply->state;
-    size_t len = key.len < STATUS_KEY_BYTES_MAX ? contender_folder_len(key, lease) : 0;
-    if (len == 0 || !bytes_has_prefix(bytes_of(key.data, len), self->prefix))
+    struct buf *found = &reply->found;
+    size_t at = 0;
+    unsigned rank = 0;
+    for (size_t end = 0; rank < self->found_count; rank++, at = end) {
+        int order = bytes_compare(name_of(folder), name_of(next_found(found, &end)));
+        if (order == 0)
+            return OK;
+        if (order < 0)
+            break;
+    }
+    if (rank > LOCKS_MAX)
         return OK;
-    uint8_t room[STATUS_KEY_BYTES_MAX];
-    struct mvcc_span span = span_of_folder(bytes_of(key.data, len), room);
-    err e = auth_decide_read(&reply->view->auth, reply->caller, &span);
+    size_t size = sizeof(uint32_t) + folder.len;
+    TRY(buf_reserve(found, size));
+    memmove(found->data + at + size, found->data + at, found->len - at);
+    bytes_put_le32(found->data + at, (uint32_t)folder.len);
+    memcpy(found->data + at + sizeof(uint32_t), folder.data, folder.len);
+    if (self->found_count <= LOCKS_MAX)
+        self->found_count++;
+    for (; rank < self->found_count; rank++)
+        (void)next_found(found, &at);
+    found->len = at; /* without the highest name, if there is one too many */
+    return OK;
+}
+
+/* Fails with ERR_PERMISSION_DENIED unless the caller may read all of the lock's keys. */
+static err check_read(const struct status_reply *reply, struct bytes folder)
+{
+    uint8_t end[STATUS_KEY_BYTES_MAX];
+    struct mvcc_span span = span_of_folder(folder, end);
+    return auth_decide_read(&reply->view->auth, reply->caller, &span);
+}
+
+static err visit(struct status_reply *reply, struct bytes key, int64_t lease, unsigned *budget)
+{
+    const struct lock_list *self = reply->state;
+    struct bytes folder =
+        bytes_of(key.data, key.len < STATUS_KEY_BYTES_MAX ? contender_folder_len(key, lease) : 0);
+    if (folder.len == 0 || !bytes_has_prefix(folder, self->prefix) ||
+        bytes_compare(name_of(folder), self->from) < 0)
+        return OK;
+    err e = check_read(reply, folder);
     if (e.code)
         return err_is(e, ERR_PERMISSION_DENIED) ? OK : e;
-    if (!is_first_contender(reply->view->mvcc->root, key, len, budget) ||
-        self->count++ == LOCKS_MAX)
-        return OK;
-    return put_lock(reply, &span, 0, FIRST_PLACES, budget);
+    budget_spend(budget, self->found_count / NAMES_PER_KEY);
+    return add_found(reply, folder);
+}
+
+static err walk(struct status_reply *reply, unsigned *budget)
+{
+    struct mvcc_cursor at;
+    mvcc_cursor_seek(&at, reply->view->lease_keys, buf_bytes(&reply->cursor));
+    for (; mvcc_cursor_valid(&at); mvcc_cursor_next(&at)) {
+        /* The lease's ID and then the key (lease/lease.h). The next slice begins here. */
+        struct bytes both = mvcc_cursor_copy_key(&at, &reply->cursor);
+        reply->more = *budget == 0;
+        if (reply->more)
+            return OK;
+        budget_spend(budget, 1 + both.len / STATUS_KEY_BYTES_MAX);
+        int64_t lease = (int64_t)bytes_get_be64(both.data);
+        TRY(visit(reply, bytes_skip(both, LEASE_KEY_BYTES), lease, budget));
+    }
+    return OK;
+}
+
+/* Since the walk, a lock may have been released, and the caller may have lost a permission. */
+static err put_found(struct status_reply *reply, unsigned *budget)
+{
+    struct lock_list *self = reply->state;
+    while (self->taken_count < self->found_count) {
+        reply->more = *budget == 0;
+        if (reply->more)
+            return OK;
+        struct bytes folder = next_found(&reply->found, &self->taken_bytes);
+        TRY(check_read(reply, folder));
+        if (self->taken_count++ == LOCKS_MAX) {
+            json_end_array(&reply->json);
+            json_put_base64(&reply->json, "next", name_of(folder));
+            json_end_object(&reply->json);
+            return OK;
+        }
+        uint8_t end[STATUS_KEY_BYTES_MAX];
+        struct mvcc_span span = span_of_folder(folder, end);
+        if (mvcc_root_count(reply->view->mvcc->root, &span) == 0)
+            continue;
+        TRY(put_lock(reply, &span, 0, FIRST_PLACES, budget));
+    }
+    json_end_array(&reply->json);
+    json_end_object(&reply->json);
+    return OK;
 }
 
 err status_locks_put(struct status_reply *reply)
@@ -173,28 +244,14 @@ err status_locks_put(struct status_reply *reply)
     if (!self) {
         reply->state = self = ARENA_NEW(&reply->request->arena, struct lock_list);
         TRY(status_query_bytes(reply->request, "prefix", &self->prefix));
-        struct bytes from;
-        TRY(status_query_bytes(reply->request, "from", &from));
-        TRY(buf_append(&reply->cursor, from));
+        TRY(status_query_bytes(reply->request, "from", &self->from));
         json_begin_object(&reply->json, NULL);
         json_begin_array(&reply->json, "locks");
     }
-    struct mvcc_cursor at;
     unsigned budget = SLICE_KEYS;
-    mvcc_cursor_seek(&at, reply->view->lease_keys, buf_bytes(&reply->cursor));
-    for (; mvcc_cursor_valid(&at) && self->count <= LOCKS_MAX; mvcc_cursor_next(&at)) {
-        /* The lease's ID and then the key (lease/lease.h). The next slice begins here. */
-        struct bytes both = mvcc_cursor_copy_key(&at, &reply->cursor);
-        reply->more = budget == 0;
-        if (reply->more)
-            return OK;
-        budget_spend(&budget, 1 + both.len / STATUS_KEY_BYTES_MAX);
-        int64_t lease = (int64_t)bytes_get_be64(both.data);
-        TRY(visit(reply, bytes_skip(both, LEASE_KEY_BYTES), lease, &budget));
+    if (!self->has_walked) {
+        TRY(walk(reply, &budget));
+        self->has_walked = !reply->more;
     }
-    json_end_array(&reply->json);
-    if (self->count > LOCKS_MAX) /* the cursor is that of a lock which the caller may read */
-        json_put_base64(&reply->json, "next", buf_bytes(&reply->cursor));
-    json_end_object(&reply->json);
-    return OK;
+    return self->has_walked ? put_found(reply, &budget) : OK;
 }

@@ -4,6 +4,8 @@
  *
  * Keys are in base64, in queries too. Numbers that may need 64 bits are strings.
  * A list leaves out what the caller may not read, and no count or cursor betrays it.
+ * Any question may name, as `history`, the history ID of the last report. If the member holds
+ * another history by now, it answers with status 409.
  * Thread: the front's, inside a guard. */
 #pragma once
 
@@ -46,9 +48,10 @@ err status_leases_put(struct status_reply *reply);
  *     {"exists", "id", "count", "keys": [{"key", "cut"}]} */
 err status_lease_put(struct status_reply *reply);
 
-/* locks?prefix=P&from=C: one page of the locks and elections whose names begin with P. The first of
- * a queue holds the lock. The queue is empty if it is too long to sort.
- *     {"locks": [{"name", "count", "queue": [{"key", "cut", "lease", "revision"}]}], "next": C} */
+/* locks?prefix=P&from=NAME: one page of the locks and elections whose names begin with P, by name.
+ * The first of a queue holds the lock. The queue is empty if it is too long to sort.
+ *     {"locks": [{"name", "count", "queue": [{"key", "cut", "lease", "revision"}]}], "next": NAME}
+ */
 err status_locks_put(struct status_reply *reply);
 
 /* lock?folder=NAME/&from=N: one lock as above, with one page of its queue, after the first N. */

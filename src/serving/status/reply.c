@@ -66,7 +66,7 @@ void status_reply_fail(struct request *request, err e)
 
 static err count_kept(struct status_reply *self)
 {
-    size_t growth = self->out.cap + self->cursor.cap - self->kept_bytes;
+    size_t growth = self->out.cap + self->cursor.cap + self->found.cap - self->kept_bytes;
     self->kept_bytes += growth;
     struct shared_bound *bound = &self->request->front->config.bounds->status;
     size_t all = atomic_fetch_add(&bound->used_bytes, growth) + growth;
@@ -79,6 +79,7 @@ static void release(struct request *request)
     struct status_reply *self = request->data;
     buf_done(&self->out);
     buf_done(&self->cursor);
+    buf_done(&self->found);
     atomic_fetch_sub(&request->front->config.bounds->status.used_bytes, self->kept_bytes);
     self->kept_bytes = 0;
 }

@@ -18,10 +18,10 @@ struct status_reply {
     struct buf out;
     struct json_writer json; /* writes into `out` */
     bool more;               /* set by a part that wants another slice */
-    size_t kept_bytes;       /* of `out` and `cursor`, as last counted */
+    size_t kept_bytes;       /* of the three buffers, as last counted */
     /* For the part: both are empty in the first slice. */
     void *state;
-    struct buf cursor;
+    struct buf cursor, found;
     err (*part)(struct status_reply *reply);
 };
 

@@ -94,6 +94,7 @@ err status_report_put(struct status_reply *reply)
     json_begin_object(json, NULL);
     json_put_text(json, "version", ETCD_VERSION);
     json_put_quoted(json, "cluster_id", "%" PRIx64, view->cluster_id);
+    json_put_quoted(json, "history_id", "%" PRIu64, view->history_id);
     json_put_quoted(json, "member_id", "%" PRIx64, view->member_id);
     json_put_quoted(json, "leader_id", "%" PRIx64, view->leader_id);
     json_put_uint(json, "term", view->term);

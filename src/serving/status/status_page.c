@@ -129,6 +129,13 @@ static void ask_for_password(struct request *request)
                   "and give a password.\"}\n"));
 }
 
+static bool is_for_another_history(struct request *request)
+{
+    uint64_t id;
+    return err_ok(status_query_number(request, "history", &id)) && id != 0 &&
+           id != front_view(request->front)->history_id;
+}
+
 /* The parameter q is what would be the body at the gateway. */
 static void call_method(struct request *request, const char *method_path)
 {
@@ -157,6 +164,9 @@ static void serve_question(struct request *request, struct bytes body)
         pages_answer(request, 404, PAGE_TEXT_PLAIN, BYTES_LIT("--enable-grpc-gateway is off\n"));
     else if (question->needs_gateway && needs_password(request))
         ask_for_password(request);
+    else if (is_for_another_history(request))
+        status_reply_send(request, 409, "Content-Type", "application/json",
+                          BYTES_LIT("{\"message\":\"This member now holds another history\"}\n"));
     else if (question->part)
         status_reply_start(request, question->part);
     else

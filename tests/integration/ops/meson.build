@@ -15,6 +15,7 @@ process_tests += [
   ['ops-dashboard', 'ordinary', [files('dashboard_test.py'), build_root]],
   ['ops-status-difference', 'ordinary', [files('status_difference_test.py'), build_root]],
   ['ops-status-live', 'ordinary', [files('status_live_test.py'), build_root]],
+  ['ops-status-restore', 'ordinary', [files('status_restore_test.py'), build_root]],
   ['ops-status-firefox', 'release', [files('status_live_test.py'), build_root, 'firefox']],
   ['ops-status-paths', 'ordinary', [files('status_paths_test.py'), build_root]],
   ['ops-status-keys', 'release', [files('status_keys_test.py'), build_root, '1000000']],

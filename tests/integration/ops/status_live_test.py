@@ -159,6 +159,10 @@ def check_logins(page, member):
     page.shows("no longer accepts the earlier login")
     page.sign_in("ann", "another")
     page.shows("Signed in as ann")
+    page.click("Pause")
+    as_root(member, "user", "passwd", "ann", "--interactive=false", input="a-third")
+    page.go("leases")
+    page.shows("no longer accepts the earlier login")
     dashboard.end(signal.SIGINT)
 
 

@@ -86,7 +86,7 @@ def check_devices(page):
 def check_sick_peer(page, cluster):
     first, _, third = cluster.members
     third.fault.set(stall=WRITE | SYNC)
-    page.shows(rf"Needs attention {third.name}: has a disk that does not answer. \[disk-stalled] The cluster cannot afford to lose a member",
+    page.shows(rf"Needs attention {third.name} has a disk that does not answer. \[disk-stalled] The cluster cannot afford to lose a member",
                lambda: ctl(first, "put", "key", "v", status=None))
     third.fault.clear()
     page.shows("Healthy No alarms. The cluster can lose 1 member")
@@ -108,7 +108,7 @@ def check_sign_in(page, member):
 def check_failures(page, cluster):
     first, second, third = cluster.members
     third.stop()
-    page.shows(rf"Needs attention {third.name}: is unreachable. \[unreachable] The cluster cannot afford")
+    page.shows(rf"Needs attention {third.name} is unreachable. \[unreachable] The cluster cannot afford")
     page.shows("Failing The alarm NOSPACE is raised.* The cluster refuses writes",
                lambda: as_root(first, "put", "key", input="x" * 10**6, status=None))
     page.go("events?kind=alarm")

@@ -169,7 +169,16 @@ def check_long_lists(member, client, leases):
     assert counted_pages(member, "lock", "queue", folder=b"queue/") == [
         key for at in range(0, len(names), 50) for key in sorted(name + b"/64" for name in names[at:at + 50])]
     locks = all_pages(member, "locks", "locks", "from", (), b64decode, prefix=b"queue/")
-    assert sorted(b64decode(lock["name"]) for lock in locks) == sorted(names)
+    assert [b64decode(lock["name"]) for lock in locks] == sorted(names)
+    client.delete(b"queue/", end=b"queue0")
+
+    # Neither the order of their leases nor that of their keys is the order of these names.
+    holders = {name + tail: 100 + i % 30 for i, name in enumerate(names[:120]) for tail in (b"", b"-b")}
+    for at in range(0, len(holders), 60):
+        client.txn(*(rpc.RequestOp(request_put=rpc.PutRequest(key=b"%s/%x" % pair, lease=pair[1]))
+                     for pair in list(holders.items())[at:at + 60]))
+    locks = all_pages(member, "locks", "locks", "from", (), b64decode, prefix=b"queue/")
+    assert [b64decode(lock["name"]) for lock in locks] == sorted(holders)
     client.delete(b"queue/", end=b"queue0")
 
 

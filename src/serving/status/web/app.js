@@ -3,8 +3,9 @@
 //
 // A view is a module with open({parameters, signal}), which returns {nodes, parts}. `signal` aborts
 // when the view is closed. The parts are panels (panel.js) and watches; their `update` gets each report.
+// Everything in a view belongs to one history of the cluster.
 import * as clients from "./clients.js";
-import {$, card, code, heading, html, notice, show, state} from "./dom.js";
+import {$, button, card, code, heading, html, notice, show, state} from "./dom.js";
 import * as events from "./events.js";
 import {ago, clock, duration} from "./format.js";
 import * as key from "./key.js";
@@ -15,9 +16,9 @@ import * as lock from "./lock.js";
 import * as locks from "./locks.js";
 import * as overview from "./overview.js";
 import {COSTLY, TIMELESS} from "./panel.js";
-import {hasLeader, nameOf, startOf} from "./report.js";
-import {currentRoute, href} from "./route.js";
-import {dropToken, fetchReport, hasToken, signIn} from "./session.js";
+import {hasHistoryId, hasLeader, historyOf, nameOf, startOf} from "./report.js";
+import {currentRoute, href, remember} from "./route.js";
+import {dropToken, fetchReport, hasToken, keepToHistory, signIn, whenOutdated} from "./session.js";
 import * as space from "./space.js";
 import {plain, visible} from "./text.js";
 import {noAnswer, noQuorum, verdictOf} from "./verdict.js";
@@ -43,6 +44,7 @@ let report = null; // the newest; null while nobody is signed in
 let reportedAt = 0;
 let current = null; // the open view: {id, closer, parts, firstUpdate, hasLoaded}
 let verdict = null;
+let known; // the newest IDs that a report has had: {cluster, history}
 let isPaused = false;
 let isStale = false; // the newest poll has failed
 let user; // whom the page last showed as signed in; undefined if anybody may be next
@@ -72,9 +74,9 @@ function closeView() {
   $("view").replaceChildren();
 }
 
-// A view stays open for as long as the address and the caller's rights stay the same.
+// A view stays open for as long as the address, the history and the caller's rights stay the same.
 function openView() {
-  const id = JSON.stringify([report.user, report.is_root, report.gateway]);
+  const id = JSON.stringify([historyOf(report), report.user, report.is_root, report.gateway]);
   if (id === current?.id) return;
   const hadFocus = $("view").contains(document.activeElement);
   closeView();
@@ -82,10 +84,15 @@ function openView() {
   const {nodes, parts} = refusal ? {nodes: [heading(page.title, ""), card(false, refusal)], parts: []}
     : page.view.open({parameters: page.parameters, signal: closer.signal});
   current = {id, closer, parts};
+  pauseParts();
   $("view").append(...nodes);
   show($("tabs"), [...PAGES].filter(([, {tab}]) => !tab).map(([name, {title}]) =>
     html("a", {href: href(name), "aria-current": name === (page.tab ?? page.name) && "page"}, title)));
   if (hadFocus) $("view").focus({preventScroll: true});
+}
+
+function pauseParts() {
+  for (const part of current?.parts ?? []) part.setPaused?.(isPaused);
 }
 
 // The browser would restore the scroll position before there is anything to scroll.
@@ -175,6 +182,22 @@ function endLogin(isLed) {
   askForPassword(isLed);
 }
 
+// The notice stays until a person closes it. The revisions in the address are of the old history.
+function noteHistory(answer) {
+  const id = hasHistoryId(answer) ? answer.history_id : undefined;
+  const hasEnded = known && (known.cluster !== answer.cluster_id || (id && known.history && id !== known.history));
+  known = {cluster: answer.cluster_id, history: id ?? (hasEnded ? undefined : known?.history)};
+  keepToHistory(answer.history_id);
+  if (!hasEnded) return;
+  remember({watch: "", revision: "", against: "", ...currentPage().name === "key" && {from: "", trail: ""}});
+  show($("new-history"),
+    html("div", {class: "row spread"}, html("h2", {}, state("warn", "The cluster’s history has changed")),
+      button("Dismiss", () => $("new-history").hidden = true)),
+    html("p", {}, `Since ${clock(Date.now())} this address serves a cluster that was restored, forced to start, or created anew. `,
+      "What this page showed before may have been undone. It now shows only the new history."));
+  $("new-history").hidden = false;
+}
+
 function take(answer, askedAt) {
   if (answer.auth_enabled && (isFormKept || (user !== undefined && answer.user !== user))) {
     endLogin(hasLeader(answer));
@@ -184,6 +207,7 @@ function take(answer, askedAt) {
   }
   user = answer.auth_enabled ? answer.user : undefined;
   [report, reportedAt, verdict, isFormKept] = [answer, askedAt, verdictOf(answer), false];
+  noteHistory(answer);
   draw();
 }
 
@@ -242,8 +266,11 @@ $("switch-user").onclick = () => {
 $("pause").onclick = () => {
   isPaused = !isPaused;
   show($("pause"), isPaused ? "Resume" : "Pause");
+  pauseParts();
   drawAge();
 };
+// A reader can still move about in a pause, and no poll would notice.
+whenOutdated(() => isPaused && refresh());
 window.onhashchange = () => {
   if (!report) return;
   current.id = null;

@@ -7,9 +7,10 @@ export function count(n) {
 }
 export const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 
-function scaled(n, units, format = count) {
-  const [size, unit] = units.find(([size]) => n >= size) ?? units.at(-1);
-  return Number.isFinite(n) ? `${format(n / size)}${unit}` : UNKNOWN;
+// A number that would be rounded up to a whole larger unit takes that unit.
+function scaled(n, units) {
+  const [size, unit] = units.find(([size], i) => n >= size - (units[i + 1]?.[0] ?? 0) / 2) ?? units.at(-1);
+  return Number.isFinite(n) ? `${count(n / size)}${unit}` : UNKNOWN;
 }
 const BYTES = [[1e9, "\u00a0GB"], [1e6, "\u00a0MB"], [1e3, "\u00a0kB"], [1, "\u00a0B"]];
 const SHORT_TIMES = [[1, "\u00a0s"], [1e-3, "\u00a0ms"], [1e-6, "\u00a0µs"]];
@@ -33,4 +34,4 @@ export function date(ms) {
 }
 
 // A decimal ID as etcdctl prints it.
-export const leaseId = id => id.startsWith("-") ? BigInt(id).toString(16) : BigInt(id).toString(16).padStart(16, "0");
+export const leaseId = id => BigInt.asUintN(64, BigInt(id)).toString(16).padStart(16, "0");

@@ -21,6 +21,6 @@ export function open({parameters, signal}) {
   const id = numberIn(parameters.id) || "0", from = numberIn(parameters.from);
   const list = new Panel(LIVE, () => ask("lease", {id, from}, signal),
     async (lease, report) => listing(lease, +from, await timesOf(lease.exists ? [lease.id] : [], report, signal)));
-  const name = html("span", {class: "key"}, leaseId(String(BigInt.asIntN(64, BigInt(id)))));
+  const name = html("span", {class: "key"}, leaseId(id));
   return {nodes: [heading("Lease", name), card(false, list.node)], parts: [list]};
 }

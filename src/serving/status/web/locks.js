@@ -22,7 +22,7 @@ function waitersOf({name, queue, count: all}) {
 function listing(answer, times) {
   const links = pager(answer.next && fromBase64(answer.next));
   if (!answer.locks.length) return [notice("No lock that you may see is held here."), links];
-  const locks = answer.locks.map(lock => ({...lock, name: fromBase64(lock.name)})).sort((a, b) => a.name < b.name ? -1 : 1);
+  const locks = answer.locks.map(lock => ({...lock, name: fromBase64(lock.name)}));
   return [
     table([
       ["Name", ({name}) => html("a", {href: href("lock", {name})}, keyName(name || "/"))],

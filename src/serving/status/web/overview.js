@@ -71,14 +71,14 @@ function memberCard(report, member) {
 
 function factCards(report, events) {
   const mvcc = name => value(report, `etcd_debugging_mvcc_${name}`);
-  const {used, limit, share} = quotaOf(report);
+  const {used, limit, share} = quotaOf(report), kinds = problemsOf(report).map(p => p.kind);
   const compacted = mvcc("compact_revision"), compactedAt = 1000 * mvcc("db_compaction_last");
-  const backup = events.findLast(event => event.kind === "backup");
+  const backup = events?.findLast(event => event.kind === "backup");
   const certificates = certificatesOf(report).map(c => [c.name, c.text]);
   return [
     card("Store",
       html("p", {class: "figure"}, bytes(used), " ", html("small", {}, limit > 0 ? `of ${bytes(limit)} quota` : "no quota")),
-      html("div", {class: problemsOf(report).some(p => p.kind === "quota") && "warn"}, bar(share)),
+      html("div", {class: kinds.includes("no-space") ? "bad" : kinds.includes("quota") && "warn"}, bar(share)),
       facts([
         ["Keys", count(mvcc("keys_total"))],
         ["On disk", bytes(value(report, "etcd_mvcc_db_total_size_in_bytes"))],
@@ -88,7 +88,7 @@ function factCards(report, events) {
       ["Revision", count(mvcc("current_revision"))],
       ["Compacted up to", compacted > 0 ? count(compacted) : "never"],
       ["Last compaction", compactedAt ? ago(report.now_ms - compactedAt) : UNKNOWN],
-      ["Last backup here", backup ? ago(report.now_ms - backup.at_ms) : "none since start"],
+      ["Last backup here", backup ? ago(report.now_ms - backup.at_ms) : events ? "none since start" : UNKNOWN],
       ["Raft term", count(report.term)],
     ])),
     card("Leases and watchers", facts([
@@ -109,11 +109,18 @@ export function open({signal}) {
   const members = html("ul", {class: "members", "aria-label": "Members"});
   const figures = html("div", {class: "grid four"}), recent = html("section", {class: "card"}), updated = quiet();
 
-  // The members need no further question, so they never wait for the panel's turn.
-  const update = report => show(members, membersOf(report).map(member => memberCard(report, member)));
+  // What comes from the report never waits for the panel's turn, or it would lag behind the verdict.
+  let newest, knownEvents;
+  const drawFigures = () => show(figures, factCards(newest, knownEvents));
+  function update(report) {
+    newest = report;
+    show(members, membersOf(report).map(member => memberCard(report, member)));
+    drawFigures();
+  }
   const panel = new Panel(LIVE, report => Promise.all([samplesOf(report), eventsOf(report)]), ([samples, events], report) => {
     for (const one of charts) one.update(samples);
-    show(figures, factCards(report, events));
+    knownEvents = events;
+    drawFigures();
     show(recent, html("div", {class: "row spread"}, html("h2", {}, "Latest events"), html("a", {href: href("events")}, "All events")),
       eventList(report, events.slice(-EVENTS_SHOWN)));
     show(updated, `As this member saw it at ${clock(report.now_ms)}. Latencies are means over five seconds.`);

@@ -9,6 +9,10 @@ export const hasLeader = report => report.leader_id !== "0";
 export const startOf = report => 1000 * value(report, "process_start_time_seconds");
 // Changes with a restart, and if a load balancer switches members.
 export const runOf = report => `${report.member_id} ${startOf(report)}`;
+// Changes with a restore or a forced start. A member knows no ID at first, and beside etcd; each of its
+// restarts may then be such a change.
+export const hasHistoryId = report => report.history_id !== "0";
+export const historyOf = report => `${report.cluster_id} ${hasHistoryId(report) ? report.history_id : runOf(report)}`;
 export const nameOf = (report, id) => report.members.find(m => m.id === id)?.name || id;
 
 export const problemsOf = report => (report.health.problems ?? []).map(problem => (

@@ -5,6 +5,13 @@ const REFUSED_REST_MS = 10000; // each refusal is a record in the audit log
 const SLOW_TIMEOUT_MS = 60000; // for questions that walk the store
 
 let token = ""; // kept in memory only
+let historyId = "0"; // of the last report
+let onOutdated;
+
+// The member then refuses questions if it holds another history, so that no view mixes two.
+export const keepToHistory = id => historyId = id;
+// Sets whom to call if an answer shows that the last report's login or history has ended.
+export const whenOutdated = listener => onOutdated = listener;
 
 export const hasToken = () => token !== "";
 // Without a token, the member may still answer: as the user of a certificate, or of the dashboard.
@@ -51,6 +58,11 @@ async function send(url, options) {
 const get = (path, query, signal) => send(`${path}?${Object.entries(query).map(pair => pair.join("=")).join("&")}`,
   {headers: token ? {Authorization: token} : {}, signal});
 
+const question = (path, query, signal) => get(path, {...query, history: historyId}, signal).catch(error => {
+  if (error.status === 401 || error.status === 409) onOutdated();
+  throw error;
+});
+
 export const limited = (signal, ms) => AbortSignal.any([signal, AbortSignal.timeout(ms)]);
 
 // A byte string as a parameter.
@@ -59,14 +71,14 @@ export const base64url = bytes => btoa(bytes).replaceAll("+", "-").replaceAll("/
 export const fetchReport = () => get("data", {}, AbortSignal.timeout(TIMEOUT_MS)).then(bodyOf);
 
 // One of the paths of parts.h.
-export const ask = (path, query, signal) => get(path, query, limited(signal, SLOW_TIMEOUT_MS)).then(bodyOf);
+export const ask = (path, query, signal) => question(path, query, limited(signal, SLOW_TIMEOUT_MS)).then(bodyOf);
 
 // One of etcd's methods, with a message as the JSON gateway takes it.
 export const call = (method, message, signal) => ask(method, {q: base64url(JSON.stringify(message))}, signal);
 
 // A streaming method. Yields each message of its answer. `onBytes` is told what arrives, and may throw.
 export async function* stream(method, messages, onBytes, signal) {
-  const response = await get(method, {q: base64url(messages.map(m => JSON.stringify(m)).join(""))}, signal);
+  const response = await question(method, {q: base64url(messages.map(m => JSON.stringify(m)).join(""))}, signal);
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   const read = () => reader.read().catch(lost);
   let line = "";

@@ -16,7 +16,7 @@ export const noQuorum = (...sentences) => ({tone: "bad", title: "No quorum", sen
 export const noAnswer = message => ({tone: "bad", title: "No answer", sentences: [`${message}. The page keeps trying.`]});
 
 const capital = text => text[0].toUpperCase() + text.slice(1);
-const sentenceOf = ({name, text, kind}) => name ? [visible(name), `: ${text}. [${kind}]`] : `${capital(text)}. [${kind}]`;
+const sentenceOf = ({name, text, kind}) => name ? [visible(name), ` ${text}. [${kind}]`] : `${capital(text)}. [${kind}]`;
 
 function remediesOf(problems) {
   const steps = [...new Set(problems.map(p => p.remedy))].map(text => text.split("`").map((part, i) => i % 2 ? code(part) : part));

@@ -61,7 +61,7 @@ const newestFirst = (a, b) => Number(b.revision - a.revision);
 export class Watch {
   node = html("section", {class: "card stack", "aria-label": "Live watch"});
   #subject; #ranges; #signal;
-  #isWanted; #running; #status; #isDrawDue;
+  #isWanted; #isPaused; #running; #status; #isDrawDue;
   #changes = []; #gaps = []; #total = 0;
   #start; // the first revision of the list; undefined: the present one
   #next = new Map(); // for each range, the first revision that it has not yet brought
@@ -79,6 +79,12 @@ export class Watch {
     const mayBeLost = this.#run !== runOf(report) || performance.now() - this.#polledAt > SILENCE_MS;
     [this.#run, this.#polledAt] = [runOf(report), performance.now()];
     if (this.#isWanted && (this.#running ? mayBeLost : performance.now() >= this.#dueAt)) this.#follow();
+  }
+
+  // The first poll after a pause resumes the watch.
+  setPaused(isPaused) {
+    this.#isPaused = isPaused;
+    if (isPaused && this.#isWanted) this.#follow();
   }
 
   #draw() {
@@ -144,8 +150,9 @@ export class Watch {
   async #follow(status = this.#status) {
     const own = new AbortController();
     this.#running?.abort();
-    [this.#isWanted, this.#running, this.#status] = [true, own, status];
+    [this.#isWanted, this.#running, this.#status] = this.#isPaused ? [true, undefined, "Paused."] : [true, own, status];
     this.#draw();
+    if (this.#isPaused) return;
     try {
       const ranges = (await this.#ranges()).map(span => ({span, id: JSON.stringify(span)}));
       const requests = ranges.map(({span, id}, i) =>
