@@ -90,6 +90,13 @@ err time_text_parse(struct bytes text, int64_t *ret_wall_ns)
         return ERR_SYNTAX;
     tm.tm_year -= 1900;
     tm.tm_mon -= 1;
-    *ret_wall_ns = ((int64_t)timegm(&tm) - offset_s) * NS_PER_S + ns;
+    /* timegm moves a day that its month lacks into the next month. A leap second would move it too.
+     */
+    int day = tm.tm_mday, second = tm.tm_sec;
+    tm.tm_sec = 0;
+    int64_t minute_s = timegm(&tm);
+    if (tm.tm_mday != day)
+        return ERR_SYNTAX;
+    *ret_wall_ns = (minute_s + second - offset_s) * NS_PER_S + ns;
     return OK;
 }

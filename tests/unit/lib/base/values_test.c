@@ -11,6 +11,7 @@
 #include "base/number.h"
 #include "base/percent.h"
 #include "base/prng.h"
+#include "base/time_text.h"
 #include "base/url.h"
 
 #include <errno.h>
@@ -291,6 +292,19 @@ static void digits_are_read_within_their_bounds(void **state)
     assert_true(bytes_equal(text, BYTES_LIT(".1")));
 }
 
+static void a_time_names_a_day_that_exists(void **state)
+{
+    int64_t ns = 0;
+    const char *const wrong[] = {"2027-02-31T00:00:00Z", "2027-02-29T00:00:00Z",
+                                 "2100-02-29T00:00:00Z", "2027-04-31T23:00:00+02:00"};
+    for (size_t i = 0; i < COUNT(wrong); i++)
+        assert_true(err_is(time_text_parse(bytes_str(wrong[i]), &ns), ERR_SYNTAX));
+    assert_true(err_ok(time_text_parse(BYTES_LIT("2028-02-29T00:00:00Z"), &ns)));
+    assert_int_equal(ns, 1835395200000000000);
+    assert_true(err_ok(time_text_parse(BYTES_LIT("2016-12-31T23:59:60Z"), &ns)));
+    assert_int_equal(ns, 1483228800000000000);
+}
+
 static void hosts_and_ports_are_split(void **state)
 {
     static const char *const good[][3] = {{"a:1", "a", "1"},       {"a", "a", NULL},
@@ -346,6 +360,7 @@ int main(void)
         cmocka_unit_test(duration_reads_as_go_writes_it),
         cmocka_unit_test(duration_parses_what_flags_say),
         cmocka_unit_test(digits_are_read_within_their_bounds),
+        cmocka_unit_test(a_time_names_a_day_that_exists),
         cmocka_unit_test(hosts_and_ports_are_split),
         cmocka_unit_test(percent_keeps_only_what_is_named),
         cmocka_unit_test(a_child_outlives_a_timeout),
