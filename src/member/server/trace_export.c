@@ -59,12 +59,23 @@ static void batch_sent(void *ctx, const struct client_result *result)
 {
     struct trace_export *self = ctx;
     bool failed = result->status != GRPC_OK;
-    self->dropped += tracer_take_dropped(self->tracer) + (failed ? self->sending : 0);
+    const Otlp__ExportResponse *response = (const void *)result->response;
+    const Otlp__PartialSuccess *partial = response ? response->partial_success : NULL;
+    struct bytes why = BYTES_LIT("too many spans");
+    self->dropped += tracer_take_dropped(self->tracer);
+    if (failed) {
+        self->dropped += self->sending;
+        why = result->detail.len ? result->detail : result->text;
+    } else if (partial && partial->rejected_spans > 0) {
+        uint64_t rejected = (uint64_t)partial->rejected_spans;
+        self->dropped += rejected < self->sending ? rejected : self->sending;
+        why = partial->error_message.len
+                  ? bytes_of(partial->error_message.data, partial->error_message.len)
+                  : BYTES_LIT("the collector has rejected them");
+    }
     if (self->dropped && io_loop_now_ms(self->loop) >= self->warn_at_ms) {
-        struct bytes why = result->detail.len ? result->detail : result->text;
         LOGW("dropped trace spans", LOG_UINT("count", self->dropped),
-             LOG_STR("address", self->config->tracing_address),
-             LOG_BYTES("error", failed ? why : BYTES_LIT("too many spans")),
+             LOG_STR("address", self->config->tracing_address), LOG_BYTES("error", why),
              LOG_PROBLEM("tracing"));
         self->dropped = 0;
         self->warn_at_ms = io_loop_now_ms(self->loop) + WARN_EACH_MS;

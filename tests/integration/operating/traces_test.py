@@ -21,6 +21,7 @@ class Collector:
     def __init__(self):
         self.address = "127.0.0.1:%d" % free_ports(1)[0]
         self.spans, self.resource, self.headers = [], None, {}
+        self.answer = b""
 
     def flags(self, rate):
         return ["--enable-distributed-tracing", "--distributed-tracing-address=" + self.address,
@@ -39,7 +40,7 @@ class Collector:
         self.headers = dict(context.invocation_metadata())
         self.resource = attributes(one(one(request, 1), 1), 1)
         self.spans += [span for scope in every(one(request, 1), 2) for span in every(scope, 2)]
-        return b""
+        return self.answer
 
     def named(self, name):
         return [span for span in self.spans if one(span, 5) == name.encode()]
@@ -111,6 +112,15 @@ def operations_and_a_late_collector():
         assert attributes(collector.wait("etcdserverpb.Watch/Watch"), 9)["rpc.response.status_code"] == b"CANCELLED"
 
 
+def rejected_spans_are_reported():
+    collector = Collector().start()
+    collector.answer = raw.field(1, raw.field(1, 1) + raw.field(2, b"over the tenant's limit"))
+    with Cluster(ETCD, flags=collector.flags(1000000)) as cluster:
+        member = cluster.members[0]
+        post(member, "kv/put", key=b64(b"k"))
+        member.wait_for_log("dropped trace spans", '"count":1,', "over the tenant's limit")
+
+
 def exported_with(**environment):
     """The collector, and the variables that the member has warned of."""
     collector = Collector().start()
@@ -142,4 +152,5 @@ def variables():
     assert ignored == ["OTEL_EXPORTER_OTLP_CERTIFICATE", "OTEL_EXPORTER_OTLP_HEADERS"]
 
 
-run(the_caller_decides, a_share_is_sampled, grpcs_targets_are_addresses, operations_and_a_late_collector, variables)
+run(the_caller_decides, a_share_is_sampled, grpcs_targets_are_addresses, operations_and_a_late_collector, variables,
+    rejected_spans_are_reported)
