@@ -54,12 +54,23 @@ runs_our_archiver() {
         systemctl show -p ExecStart etcd-archive.service | grep -Eq '[= ]/usr/(bin|libexec)/etcd-backup '
 }
 
+# Fails if Debian's policy-rc.d forbids the action. deb-systemd-invoke asks that program too, but
+# hides the answer from its caller, and RPM's hosts lack it.
+may_invoke() { # action, unit
+    [ -x /usr/sbin/policy-rc.d ] || return 0
+    policy_status=0
+    /usr/sbin/policy-rc.d "$2" "$1" || policy_status=$?
+    [ $policy_status = 101 ] || return 0
+    echo "coracle: /usr/sbin/policy-rc.d does not allow the $1 of $2" >&2
+    return 1
+}
+
 # Before a package is removed.
 end_our_backups() {
-    ! runs_our_archiver || systemctl stop etcd-archive.service || true
+    ! runs_our_archiver || ! may_invoke stop etcd-archive.service || systemctl stop etcd-archive.service || true
     for name in etcd-backup.timer etcd-archive.service etcd-drill.timer; do
         is_packaged_unit $name || continue
         systemctl --no-reload disable $name || true
-        systemctl stop $name || true
+        ! may_invoke stop $name || systemctl stop $name || true
     done
 }

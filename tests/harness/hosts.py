@@ -48,6 +48,7 @@ ln -s /proc/self/fd dev/fd
 echo "$2" >etc/hostname
 : >etc/machine-id
 rm -f var/lib/man-db/auto-update # else each change of a package indexes all man pages
+rm -f usr/sbin/policy-rc.d # in a container, it forbids packages to start or stop any service
 if [ -n "${CORACLE_FRONTS:-}" ]; then
     mkdir -p etc/systemd/system.conf.d
     printf '[Manager]\nDefaultEnvironment=CORACLE_FRONTS=%s\n' "$CORACLE_FRONTS" >etc/systemd/system.conf.d/fronts.conf

@@ -178,6 +178,14 @@ def backups(host):
             "ls /var/tmp/backups/*.db")
 
 
+def a_policy_forbids_restarts(host):
+    pid = host.main_pid()
+    host.sh("printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d")
+    assert "keeps its old program" in host.sh("dpkg -i /root/coracle_1.0_*.deb 2>&1")
+    assert host.main_pid() == pid
+    host.sh("rm /usr/sbin/policy-rc.d")
+
+
 def upgrade(host):
     settings = host.read(CONF) + "# the operator's\n"
     host.write(CONF, settings)
@@ -208,7 +216,7 @@ def main(build):
             for package in packages:
                 shutil.copy(package, host.outside("/root/"))
             for step in (install, life, sandbox, folders, mistakes, first_of_three, started, old_backups_go, backups,
-                         upgrade, remove):
+                         a_policy_forbids_restarts, upgrade, remove):
                 step(host)
                 print("ok", step.__name__, flush=True)
 

@@ -235,7 +235,7 @@ def main():
             host = network.host("host%d" % n, "192.168.0.11")
             subprocess.run(["cp", "-r", work + "/.", host.outside("/root")], check=True)
             # As on an ordinary host, packages start and stop services.
-            host.sh("rm -rf /usr/sbin/policy-rc.d /var/lib/etcd/*")
+            host.sh("rm -rf /var/lib/etcd/*")
             scenario(host)
             host.remove()
             print(scenario.__name__, flush=True)

@@ -53,7 +53,7 @@ def add_host(network, work, name, address):
     host.write("/etc/hosts", "127.0.0.1 localhost %s\n" % name)
     host.write("/etc/apt/apt.conf.d/no-mirror", 'APT::Install-Recommends "false";\n')
     shutil.copytree(work + "/pki", host.outside("/etc/pki-etcd"))
-    host.sh("chown -R etcd /etc/pki-etcd; chmod a+rX /etc/pki-etcd /etc/pki-etcd/ca.crt; rm -f /usr/sbin/policy-rc.d")
+    host.sh("chown -R etcd /etc/pki-etcd; chmod a+rX /etc/pki-etcd /etc/pki-etcd/ca.crt")
     return host
 
 
