@@ -1,7 +1,7 @@
 """Kills the follower before and behind each use of one call, from its first start to its first pruning.
 The next follower must go on in the same timeline, and the archive must be whole.
 
-    kills_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY CALL
+    kills_test.py ETCD ETCDCTL ETCDUTL ETCD_BACKUP DISK_FAULT_LIBRARY CALL [--seed N]
 """
 import itertools
 import os
@@ -51,9 +51,9 @@ def survives(tools, program, library, cluster, history, call, how, spare):
     return orders.get("blow_struck") > 0
 
 
-def main(etcd, ctl, utl, program, library, call):
+def main(etcd, ctl, utl, program, library, call, _option="--seed", seed="1"):
     with Cluster(etcd) as cluster:
-        history = History(cluster.members, random.Random(1))
+        history = History(cluster.members, random.Random(int(seed)))
         history.write(FIRST_WRITES)
         common = Tools(etcd, ctl, utl), program, library, cluster, history
         for how in KILLS_BEFORE, KILLS_BEHIND:

@@ -42,8 +42,9 @@ process_tests += [
   ['archive-bucket-seaweed', 'release', [files('bucket_test.py'), archive_programs, 'seaweed']],
 ]
 foreach call : ['openat64', 'mkdirat', 'pwritev64', 'fsync', 'pread64', 'unlinkat', 'connect', 'sendmsg', 'recv']
-  process_tests += [['archive-kills-' + call, 'release', [files('kills_test.py'), archive_programs, disk_fault, call],
-    long_plain_run]]
+  process_tests += [['archive-kills-' + call,
+    call in ['pread64', 'connect', 'sendmsg', 'recv'] ? 'search' : 'release', # these change no file
+    [files('kills_test.py'), archive_programs, disk_fault, call], long_plain_run]]
 endforeach
 foreach version : ['3.4', '3.5', '3.6', '3.7']
   process_tests += [['archive-history-etcd-' + version, 'release',

@@ -145,6 +145,7 @@ def main():
     parser.add_argument("etcd")
     parser.add_argument("--kills", type=int, default=5)
     parser.add_argument("--members", default="ours,ours,ours")
+    parser.add_argument("--seed", help="without effect; the search gives one to each row")
     args = parser.parse_args()
     kinds = args.members.split(",")
     all_ours = set(kinds) == {"ours"}

@@ -23,10 +23,12 @@ process_tests += [
   ['faults-fate', 'ordinary', [files('fate_test.py'), etcd_exe, etcdctl_exe]],
   ['faults-leader-kills', 'ordinary', [files('leader_kills_test.py'), etcd_exe, '--kills', '3']],
   ['faults-leader-kills-long', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '1000'], long_plain_run],
-  # Two halves side by side, because each of these kills waits for an election timeout.
-  ['faults-leader-kills-long-3.7-1', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '500',
+  # Each of these kills waits for an election timeout.
+  ['faults-leader-kills-3.7', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '100',
     '--members', 'ours,ours,3.7'], long_plain_run],
-  ['faults-leader-kills-long-3.7-2', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '500',
+  ['faults-leader-kills-long-3.7-1', 'search', [files('leader_kills_test.py'), etcd_exe, '--kills', '500',
+    '--members', 'ours,ours,3.7'], long_plain_run],
+  ['faults-leader-kills-long-3.7-2', 'search', [files('leader_kills_test.py'), etcd_exe, '--kills', '500',
     '--members', '3.7,ours,ours'], long_plain_run],
   ['faults-leader-kills-five', 'release', [files('leader_kills_test.py'), etcd_exe, '--kills', '100',
     '--members', 'ours,ours,ours,previous,3.7'], long_run],
