@@ -165,9 +165,7 @@ resources:
 pod:
   # nodeSelector, tolerations, priorityClassName, serviceAccountName
   securityContext:
+    # runAsUser, runAsGroup and fsGroup are 65532, except on OpenShift, which assigns its own.
     runAsNonRoot: true
-    runAsUser: 65532
-    runAsGroup: 65532
-    fsGroup: 65532
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile: {type: RuntimeDefault}

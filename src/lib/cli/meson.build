@@ -6,6 +6,8 @@ cli_src = files(
   'go_flags.c',
   'text.c',
 )
+cli_src += configure_file(input: 'oldest_peer.c.in', output: 'oldest_peer.c',
+  configuration: {'OLDEST_PEER': import('fs').read('../../../OLDEST_PEER').strip()})
 cli_src += vcs_tag(input: 'version.c.in', output: 'version.c',
   command: [meson.project_source_root() / 'scripts/version.sh'])
 cli_lib = static_library('cli', cli_src, dependencies: cli_deps + [cli_inc])

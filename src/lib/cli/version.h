@@ -3,3 +3,6 @@
 #pragma once
 
 extern const char coracle_version[];
+/* The oldest release that this one may run beside, from the file OLDEST_PEER. Any patch release of
+ * it will do. */
+extern const char coracle_oldest_peer[];

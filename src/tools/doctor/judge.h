@@ -5,9 +5,6 @@
 #include "doctor/charts.h"
 #include "doctor/findings.h"
 
-/* The oldest release that this one may run beside. Any patch release of it will do. */
-#define OLDEST_PEER_RELEASE "0.9.0"
-
 enum host_clock { HOST_CLOCK_UNKNOWN, HOST_CLOCK_SYNCHRONISED, HOST_CLOCK_ADRIFT };
 
 struct host_backups {

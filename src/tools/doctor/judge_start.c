@@ -1,6 +1,8 @@
 /* Whether this host's member would start, and whether that start would do harm. */
 #include "doctor/judge_internal.h"
 
+#include "cli/version.h"
+
 /* A voter's start asks nobody, because the flag means that the others are lost. */
 static void judge_force(const struct review *self, const struct host_facts *host)
 {
@@ -58,7 +60,7 @@ void judge_upgrade_path(const struct review *self)
     for (size_t i = 0; host->planned && i < self->charts->count; i++) {
         const Doctorpb__Chart *chart = self->charts->items[i];
         if (chart->kind != DOCTORPB__KIND__MEMBER || review_is_own_host(self, chart->name) ||
-            strverscmp(chart->release, OLDEST_PEER_RELEASE) >= 0)
+            strverscmp(chart->release, coracle_oldest_peer) >= 0)
             continue;
         names = judge_list(self, names, chart->name);
         old_one_serves |= !chart->is_leaderless;
@@ -70,10 +72,13 @@ void judge_upgrade_path(const struct review *self)
     bool stops = is_rolling && !host->may_skip_release;
     review_say(
         self, stops ? FINDING_FAIL : FINDING_WARN, "upgrade-path", host->name,
-        TEXT(self, "would run beside a release before " OLDEST_PEER_RELEASE ", on %s", names),
-        stops ? "Upgrade all members to " OLDEST_PEER_RELEASE
-                " first, or stop them all and "
-                "upgrade them together. CORACLE_PREFLIGHT=off overrides this."
+        TEXT(self, "would run beside a release before %s, on %s", coracle_oldest_peer, names),
+        stops ? TEXT(self,
+                     "Upgrade all members to %s first; docs/operating/upgrade.md says how to build "
+                     "that release. "
+                     "Or stop them all and upgrade them together. CORACLE_PREFLIGHT=off overrides "
+                     "this.",
+                     coracle_oldest_peer)
               : "That mix is not tested, so upgrade those members too.");
 }
 

@@ -103,7 +103,7 @@ def main():
         run("sh", "-c", MAKE.strip() + ' "$0"', work, cwd=ROOT, timeout_s=2400)  # into `work` instead of dist/
         package, = work.glob("coracle-*.rpm")
         check_contents(package)
-        version = (ROOT / "VERSION").read_text().strip() + "+99999.g0000000"
+        version = run(ROOT / "scripts/version.sh").stdout.strip().split("+")[0] + "+99999.g0000000"
         later = Path(run(ROOT / "scripts/package-rpm.sh", work, "build-static", version, timeout_s=600).stdout.strip())
 
         article = Article(network)

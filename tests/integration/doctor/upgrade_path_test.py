@@ -47,7 +47,8 @@ def three(older):
 def the_way_leads_through_the_previous_release(older):
     with three(older) as cluster, cluster.logs_on_failure():
         first, second, third = cluster.start().members
-        assert preflight(first).has("fail", "upgrade-path", "on m1, m2", "Upgrade all members to %s first" % foreign.oldest_peer())
+        assert preflight(first).has("fail", "upgrade-path", "on m1, m2", "Upgrade all members to %s first" % foreign.oldest_peer(),
+                                    "docs/operating/upgrade.md")
         assert verdict(first, CORACLE_PREFLIGHT="off") == "warn" and verdict(first, CORACLE_PREFLIGHT="on") == "fail"
         swap(first, PREVIOUS)
         swap(second, PREVIOUS)

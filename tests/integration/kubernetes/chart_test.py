@@ -121,16 +121,16 @@ def only_a_rolling_upgrade_may_not_skip_a_release(chart):
     script = """. "$0/common.sh"; . "$0/jobs.sh"; etcd() { echo "Coracle Version: $IMAGE"; }
         members=$(for version in $RUNS; do echo "$version id started voter"; done)
         fetch_briefly() { version=${1#*etcd-}; echo "coracle_build_info{version=\\"${version%.etcd:*}\\"} 1"; }
-        check_upgrade_path"""
+        check_upgrade_path "$(cat "$0/OLDEST_PEER")" """
     for runs, image, more, stops in [
             ([step, older], newer, {}, True), ([older, older], step + "+1.gabc", {}, True), ([step, newer], newer, {}, False),
             ([older, older], step, {}, False), ([older], newer, {}, False), ([older, older], newer, {"RESTORE_ID": "a"}, False),
             ([older, older], newer, {"RESTORE_ID": "a", "RESTORE_IS_DONE": "true"}, True)]:
         done = run("sh", "-c", script, foreign.ROOT / "packaging/helm/coracle/files", status=int(stops),
                    environment={"CLUSTER": "etcd", "RESTORE_ID": "", "IMAGE": image, "RUNS": " ".join(runs)} | more)
-        assert (f"runs {older}: upgrade to {step} first" in done.stderr) == stops, done.stderr
+        assert (f"runs {older}: upgrade to {step} first (docs/operating/upgrade.md)" in done.stderr) == stops, done.stderr
     for values, checks in ("replicas=3", True), ("preflight=false", False), ("rollout=false", False):
-        assert bool(re.search(r"(?m)^ *check_upgrade_path$", template(chart, values).stdout)) == checks, values
+        assert bool(re.search(rf"(?m)^ *check_upgrade_path {step}$", template(chart, values).stdout)) == checks, values
 
 
 def a_line_break_is_refused_only_for_a_new_root(chart):
@@ -143,11 +143,23 @@ def a_line_break_is_refused_only_for_a_new_root(chart):
         assert said in done.stdout + done.stderr, done
 
 
+def openshift_assigns_its_own_ids(chart):
+    def ids(values, *flags):
+        text = template(chart, values, *flags).stdout
+        return set(re.findall(r"(runAsUser|runAsGroup|fsGroup): (\d+)", text)), text.count("runAsNonRoot: true")
+    openshift = "--api-versions", "security.openshift.io/v1"
+    usual, pods = ids(EVERY_POD)
+    assert usual == {(name, "65532") for name in ("runAsUser", "runAsGroup", "fsGroup")} and pods > 2
+    assert ids(EVERY_POD, *openshift) == (set(), pods)
+    assert ids(EVERY_POD + ",pod.securityContext.runAsUser=65532", *openshift)[0] == {("runAsUser", "65532")}
+    assert ids(EVERY_POD + ",pod.securityContext.fsGroup=null")[0] == usual - {("fsGroup", "65532")}
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as work:
         run_cases([refuses_mistakes, a_name_stays_text, a_digest_pins_every_image, asks_a_users_issuer_for_no_new_name,
                    an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password, an_undo_may_name_a_pod,
                    long_names_give_valid_labels, old_values_still_render, only_a_rolling_upgrade_may_not_skip_a_release,
                    a_line_break_is_refused_only_for_a_new_root, the_manuals_installation_has_authentication,
-                   only_the_archiver_gets_its_service_account],
+                   only_the_archiver_gets_its_service_account, openshift_assigns_its_own_ids],
                   run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())

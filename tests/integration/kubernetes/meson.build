@@ -4,6 +4,7 @@ newer_controller = kubernetes_node + {'env': {'CORACLE_CONTROLLER': '1.37'}}
 process_tests += [
   ['kubernetes-start-scripts', 'essential', [files('start_scripts_test.py'), etcd_exe, disk_fault]],
   ['kubernetes-chart', 'ordinary', [files('chart_test.py')], {'build': 'plain'}],
+  ['kubernetes-chart-alerts', 'release', [files('chart_alerts_test.py')], {'build': 'plain'}],
   ['kubernetes-helm', 'release', [files('helm_test.py'), build_root], kubernetes_node],
   ['kubernetes-helm-states', 'release', [files('helm_states_test.py'), build_root], {'build': 'plain', 'timeout': 900}],
   ['kubernetes-helm-volumes', 'release', [files('helm_volumes_test.py'), build_root], {'build': 'plain', 'timeout': 900}],

@@ -49,15 +49,15 @@ series_of() { echo "$1" | awk -F . '{ print $1 * 1000 + $2 }'; }
 
 # As `etcd doctor --preflight` does. It stops no restore, no lone member, and no image on the way to that release.
 check_upgrade_path() {
-    oldest_peer=0.9.0
+    oldest_peer=$1
     [ -z "$RESTORE_ID" ] || [ -n "$HAS_RUN" ] || return 0
     [ "$(echo "$members" | wc -l)" -gt 1 ] || return 0
     image=$(etcd --version | sed -n 's/^Coracle Version: //p')
-    [ "$image" != "${image%+*}" ] || [ "$(series_of "$image")" -gt "$(series_of $oldest_peer)" ] || return 0
+    [ "$image" != "${image%+*}" ] || [ "$(series_of "$image")" -gt "$(series_of "$oldest_peer")" ] || return 0
     for ordinal in $(echo "$members" | cut -d ' ' -f 1); do
         runs=$(fetch_briefly "http://$CLUSTER-$ordinal.$CLUSTER:2381/metrics" | sed -n 's/^coracle_build_info{version="\(.*\)".*/\1/p')
-        [ "$(series_of "${runs:-$oldest_peer}")" -ge "$(series_of $oldest_peer)" ] ||
-            fail "$CLUSTER-$ordinal runs $runs: upgrade to $oldest_peer first, or set preflight=false"
+        [ "$(series_of "${runs:-$oldest_peer}")" -ge "$(series_of "$oldest_peer")" ] ||
+            fail "$CLUSTER-$ordinal runs $runs: upgrade to $oldest_peer first (docs/operating/upgrade.md), or set preflight=false"
     done
 }
 

@@ -89,6 +89,12 @@ spec:
     {{- end }}
   {{- end }}
   {{- $pod := deepCopy ($values.pod | default dict) }}
+  {{- /* OpenShift refuses IDs outside the range of the namespace. */}}
+  {{- if and $pod.securityContext (not ((first .).Capabilities.APIVersions.Has "security.openshift.io/v1")) }}
+  {{- range list "runAsUser" "runAsGroup" "fsGroup" }}
+  {{- if not (hasKey $pod.securityContext .) }}{{ $_ := set $pod.securityContext . 65532 }}{{ end }}
+  {{- end }}
+  {{- end }}
   {{- with and (eq (last .) "-archive") $values.archive.serviceAccountName }}
   {{- $_ := set $pod "serviceAccountName" . }}
   {{- end }}

@@ -139,7 +139,7 @@ fi
 {{- end }}
 exit_without_quorum
 {{ if $checks }}check_quota{{ end }}
-{{ if and $checks (ne (toString .Values.rollout) "false") }}check_upgrade_path{{ end }}
+{{ if and $checks (ne (toString .Values.rollout) "false") }}check_upgrade_path {{ .Files.Get "files/OLDEST_PEER" | trim }}{{ end }}
 remove_surplus_members
 {{ if and $checks (ne (toString .Values.rollout) "false") }}check_restart{{ end }}
 {{- end }}

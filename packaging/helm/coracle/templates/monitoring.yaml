@@ -23,6 +23,12 @@ spec:
 {{- $rules := .Files.Get "files/alerts.yml" | replace `job=~".*etcd.*"` (printf "job=%q" $members) }}
 {{- $rules = replace `job=~"coracle-archive.*"` (printf "job=%q" $archive) $rules }}
 {{- $rules = regexReplaceAll `(coracle_(?:archive|backup)_\w+)([^\w{])` $rules (printf "${1}{job=%q}${2}" $archive) }}
+{{- /* A Pod that is Pending or missing is no target, so it has no series `up` that could be 0. */}}
+{{- $rules = replace ") <= 0.5\n" (printf ") <= 0.5 or absent(up{job=%q})\n" $members) $rules }}
+{{- if .Values.archive.enabled }}
+{{- $up := printf "up{job=%q}" $archive }}
+{{- $rules = replace (printf "(%s) == 0" $up) (printf "(%s) == 0 or absent(%s)" $up $up) $rules }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
