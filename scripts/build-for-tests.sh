@@ -19,7 +19,7 @@ clang=clang-22
 
 configure() { # options of meson...
     [ -f "$build/build.ninja" ] && return
-    said=$(meson setup "$build" "$@" 2>&1) || {
+    said=$(scripts/configure.sh "$build" "$@" 2>&1) || {
         printf '%s\n' "$said" >&2
         exit 1
     }

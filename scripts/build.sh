@@ -9,7 +9,7 @@ if [ ! -f "$build/build.ninja" ]; then
     # Without cmocka there are no tests to build, and nothing else is missed.
     tests=true
     pkg-config --exists cmocka || tests=false
-    meson setup "$build" -Dtests=$tests
+    scripts/configure.sh "$build" -Dtests=$tests
 fi
 [ $# = 0 ] || shift
 exec ninja -C "$build" "$@"

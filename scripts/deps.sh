@@ -4,7 +4,8 @@
 # second run needs neither root nor a network. On another system it only says what is missing.
 #
 #   --essential  also what scripts/test.sh needs
-#   --site       only MkDocs, for the manual's site; on any system with pip
+#   --python     only the Python of .python-version, if the machine lacks it
+#   --site       only MkDocs, for the manual's site
 #   --list 12    installs nothing, and prints the packages that Debian 12 (or 13) needs for building
 #
 # These know only Debian's packages, and all from --full on want Debian 12:
@@ -25,7 +26,7 @@ system=$([ ! -r /etc/os-release ] || { . /etc/os-release && echo "${ID:-} ${VERS
 
 # Another release is tried with the same names, and deps-check.sh then judges what came of it.
 case $system in
-"debian 12" | "debian 13" | "ubuntu 24.04" | "fedora "*) known=true ;;
+"debian 12" | "debian 13" | "fedora "*) known=true ;;
 *) known=false ;;
 esac
 
@@ -34,26 +35,27 @@ case $system in
 "debian "* | "ubuntu "*)
     manager=apt
     build="dpkg-dev $(awk '!/^#/ { print $4 }' scripts/building/packages.txt)"
-    # The others may have no such library; scripts/building/llhttp.sh then takes its sources.
+    clang=clang-22 sanitizers=libclang-rt-22-dev pip=python3-venv
+    # The others may have no such package, and apt would then install nothing.
     [ "$system" = "debian 13" ] || build=$(echo "$build" | grep -v llhttp)
-    essential="libcmocka-dev python3 python3-venv openssl nghttp2-client curl git rpm iproute2 procps spin"
+    essential="libcmocka-dev openssl nghttp2-client curl git rpm iproute2 procps spin"
     full="jq e2fsprogs xfsprogs btrfs-progs systemd mandoc make ansible-core
         chromium chromium-driver etcd-client etcd-server"
-    lint="ccache libcmocka-dev python3 python3-venv shellcheck jq ansible-core"
-    ! $known || [ "$system" = "debian 13" ] ||
-        lint="$lint clang-22 clang-format-22 clang-tidy-22 libclang-rt-22-dev llvm-22"
+    lint="ccache libcmocka-dev shellcheck jq ansible-core"
+    ! $known || lint="$lint clang-22 clang-format-22 clang-tidy-22 libclang-rt-22-dev llvm-22"
     static="ca-certificates rpm cmake make perl"
-    arm64="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
+    arm64="$clang binutils-aarch64-linux-gnu qemu-user"
     release="prometheus patroni postgresql python3-etcd buildah apt-utils gnupg zsh fish debootstrap
         createrepo-c dnf cron openssh-client qemu-system-x86 qemu-utils kmod cpio xz-utils"
-    [ "$system" = "ubuntu 24.04" ] || release="$release firefox-esr"
+    [ "${system% *}" = ubuntu ] || release="$release firefox-esr"
     ;;
 "fedora "*)
     manager=dnf
     build=$(awk '!/^#/ { print $5 }' scripts/building/packages.txt)
-    essential="libcmocka-devel libasan libubsan python3 openssl nghttp2 curl git-core iproute procps-ng"
+    clang=clang sanitizers=compiler-rt pip=python3
+    essential="libcmocka-devel libasan libubsan openssl nghttp2 curl git-core iproute procps-ng"
     ;;
-*) manager="" build="" ;;
+*) manager="" build="" clang="" sanitizers="" pip="" ;;
 esac
 
 as_root() {
@@ -92,12 +94,18 @@ install() {
     esac
 }
 
+install_python() {
+    scripts/building/python.sh >/dev/null 2>&1 && return
+    install $pip
+    scripts/building/python.sh --fetch >/dev/null
+}
+
 install_mkdocs() {
     [ ! -d .deps/mkdocs ] || return 0
-    set -- mkdocs==1.6.1 mkdocs-material==9.8.4 markdown==3.11.5 pymdown-extensions==14.1.1
+    set -- mkdocs==1.6.1 mkdocs-material==9.8.4 markdown==3.11.5 pymdown-extensions==14.2
     echo "deps.sh: installing with pip, into .deps/mkdocs: $*"
-    python3 -m pip --version >/dev/null 2>&1 || install python3-pip
-    python3 -m pip install --quiet --root-user-action=ignore --target .deps/mkdocs "$@"
+    install_python
+    "$(scripts/building/python.sh)" -m pip install --quiet --root-user-action=ignore --target .deps/mkdocs "$@"
 }
 
 case ${1:-} in
@@ -120,36 +128,38 @@ case ${1:-} in
     install $build $essential $full $lint $static $arm64 $release
     install_mkdocs || echo "deps.sh: pip cannot get MkDocs; the site's test will be skipped" >&2
     ;;
+--python)
+    install_python
+    exit
+    ;;
 --site)
     install_mkdocs
     exit
     ;;
 --list)
-    echo $build
+    echo $build $clang
     exit
     ;;
 *)
     echo "usage: scripts/deps.sh [--essential | --full | --lint | --test | --release | --static | --arm64 |" \
-        "--site | --list RELEASE]" >&2
+        "--python | --site | --list RELEASE]" >&2
     exit 2
     ;;
 esac
+# The system's GCC may be too old. A compiler that the user has named is not replaced.
+[ -n "${CC:-}" ] || scripts/building/compiler.sh >/dev/null 2>&1 || install $clang
 case ${1:-} in
---essential | --full | --lint | --test | --release) scripts/building/venv.sh ;;
+--essential | --full | --lint | --test | --release)
+    scripts/building/compiler.sh --gcc >/dev/null 2>&1 || install $sanitizers
+    install_python
+    scripts/building/venv.sh
+    ;;
 esac
 [ "$manager" = apt ] || exec scripts/building/deps-check.sh
 
-llhttp=scripts/building/llhttp.sh
-has_llhttp() {
-    pkg-config --atleast-version=9.2.1 libllhttp || $llhttp >/dev/null
-}
-$known || has_llhttp || install libllhttp-dev
-if ! has_llhttp; then
-    echo "deps.sh: unpacking into .deps/llhttp: node-llhttp"
-    # The first try fails if there are no package lists yet.
-    $llhttp --fetch >/dev/null 2>&1 || (as_root apt-get update -qq && $llhttp --fetch >/dev/null) || failed
-fi
-$known || scripts/building/deps-check.sh
+$known || pkg-config --exists libllhttp || install libllhttp-dev
+scripts/building/deps-check.sh
+scripts/packages/llhttp.sh >/dev/null
 
 case ${1:-} in
 --essential | --full | --test | --release)

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Says which libraries of static programs have an update in Debian. Run it on the release of Debian
-# that built them. It asks the machine's mirrors, and needs no root.
+# that built them. It asks the machine's mirrors, and needs no root. Debian has no GCC that is new
+# enough, so libgcc is compared with this machine's GCC, which the nightly run installs anew.
 #
 #     scripts/library-updates.sh [FILE...]
 #
@@ -33,16 +34,6 @@ candidates() {
         $0 == "" && version !~ /~bpo/ { print name, version }'
 }
 
-# Its package changes with each update of undici, so the files are compared.
-check_llhttp() { # version
-    if ! { apt download node-llhttp >&2 && dpkg-deb -x node-llhttp_*.deb llhttp &&
-        newest=$("$scripts/building/llhttp.sh" --version llhttp); }; then
-        unknown "apt cannot get the sources in node-llhttp"
-    elif [ "$newest" != "$1" ]; then
-        due "llhttp $1 has an update: $newest"
-    fi
-}
-
 check() { # source, version
     newest=
     # shellcheck disable=SC2013 # a version is one word
@@ -50,7 +41,7 @@ check() { # source, version
         dpkg --compare-versions "$offer" le "$newest" || newest=$offer
     done
     if [ -z "$newest" ]; then
-        if [ "$1" = llhttp ]; then check_llhttp "$2"; else unknown "apt does not know $1"; fi
+        unknown "found no current version of $1"
     elif dpkg --compare-versions "$newest" gt "$2"; then
         due "$1 $2 has an update: $newest"
     fi
@@ -61,9 +52,15 @@ borrowed=$(
     printf '%s %s\n' openssl "$(source_version openssl)" wslay "$(source_version wslay)"
     $lists_are_whole
 ) || unknown "apt could not read all lists of sources"
+llhttp=$(
+    fetch_lists "$to_debian_13; s/deb-src/deb/"
+    with_lists apt-cache -o Dir::State::status=/dev/null show libllhttp-dev 2>/dev/null | sed -n 's/^Version:/llhttp/p'
+    $lists_are_whole
+) || unknown "apt could not read all lists of Debian 13's packages"
+gcc=$(compiler=$("$scripts/building/compiler.sh" --gcc 2>/dev/null) && $compiler -dumpfullversion) || gcc=
 fetch_lists 's/deb-src/deb/'
 $lists_are_whole || unknown "apt could not read all lists of packages"
-{ echo "$borrowed" && candidates; } >offers
+{ printf '%s\n' "$borrowed" "$llhttp" "gcc $gcc" && candidates; } >offers
 while read -r name version; do
     check "$name" "$version" </dev/null
 done <<END

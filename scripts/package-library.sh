@@ -82,7 +82,7 @@ if [ -n "$prefix" ]; then
     install_development "" "$prefix" lib
     exit
 fi
-lib=lib/$("${cross}gcc" -print-multiarch)
+lib=lib/$(CC='' dpkg-architecture -a "$arch" -q DEB_HOST_MULTIARCH 2>/dev/null)
 mkdir -p "$dest" "$work/libcoracle1/DEBIAN" "$work/libcoracle-dev/DEBIAN"
 install_shared "$work/libcoracle1/usr/$lib"
 install_development "$work/libcoracle-dev" /usr "$lib"

@@ -15,8 +15,10 @@ dest=${1:-dist/$version}
 [ -z "$(git status --porcelain --untracked-files=no)" ] || fail "commit your changes first: the version names a commit"
 strays=$(git ls-files --others --exclude-standard docs examples packaging)
 [ -z "$strays" ] || fail "these files are not committed, but could be packed: $strays"
+[ "$arch" != amd64 ] || scripts/building/compiler.sh --gcc >/dev/null || fail "a release is built by the compiler that CI tests"
 command -v buildah >/dev/null || fail "the image needs buildah; as root: apt install buildah"
 command -v ansible-galaxy >/dev/null || fail "the collection needs Ansible; as root: apt install ansible-core"
+scripts/deps.sh --python >&2
 key=${CORACLE_SIGNING_KEY:-}
 [ -z "$key" ] || gpg --list-secret-keys -- "$key" >/dev/null || fail "gpg has no secret key $key"
 made=$work/made
@@ -27,7 +29,6 @@ echo "$version" >"$work/coracle-$version/.archive-version" # for scripts/version
 tar -C "$work" --owner=0 --group=0 --mode=go-w --sort=name --mtime="@$(git log -1 --format=%ct)" \
     -czf "$made/coracle-$version-source.tar.gz" "coracle-$version"
 
-scripts/building/llhttp.sh --update # the dynamic programs hold it too, and are built first
 for kind in deb library tarball rpm image chart ansible; do
     "scripts/package-$kind.sh" "$made" >&2
 done
@@ -40,9 +41,9 @@ fi
 rm -rf "$made/image" "$made/image-shell" "$made/image-bitnami" # what the images were built from
 
 [ "$(scripts/version.sh)" = "$version" ] || fail "the checkout changed during the build"
-scripts/packages/sbom.py --list "$made"/* >"$work/libraries"
+scripts/python scripts/packages/sbom.py --list "$made"/* >"$work/libraries"
 refuse_old_libraries "$work/libraries" || fail "a release must know that its libraries are current"
-scripts/packages/sbom.py "$version" "$made"/* >"$work/sbom"
+scripts/python scripts/packages/sbom.py "$version" "$made"/* >"$work/sbom"
 mv "$work/sbom" "$made/coracle-$version.cdx.json"
 mv "$work/libraries" "$made/coracle-$version-libraries.txt"
 (cd "$made" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)

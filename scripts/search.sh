@@ -8,5 +8,8 @@
 # Exit status: 0 nothing was found, 1 something failed, 2 wrong use.
 set -eu
 scripts=$(dirname "$0")
-command -v python3 >/dev/null || "$scripts/deps.sh"
+case " $* " in
+*" --no-install "*) ;;
+*) "$scripts/deps.sh" --python ;;
+esac
 exec "$scripts/python" "$scripts/testing/run_search.py" "$@"

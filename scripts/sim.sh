@@ -15,7 +15,7 @@ for argument; do
     esac
 done
 if [ ! -f $build/build.ninja ]; then
-    meson setup $build $options >$build.log 2>&1 || {
+    scripts/configure.sh $build $options >$build.log 2>&1 || {
         cat $build.log >&2
         exit 2
     }

@@ -7,4 +7,4 @@ set -eu
 cd "$(dirname "$0")/.."
 [ -d .deps/mkdocs/material ] || scripts/deps.sh --site
 [ $# -gt 0 ] || set -- build
-PYTHONPATH=$PWD/.deps/mkdocs NO_MKDOCS_2_WARNING=1 exec python3 -m mkdocs "$@"
+PYTHONPATH=$PWD/.deps/mkdocs NO_MKDOCS_2_WARNING=1 exec "$(scripts/building/python.sh)" -m mkdocs "$@"

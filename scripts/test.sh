@@ -11,6 +11,8 @@
 # Exit status: 0 nothing failed, 1 something failed, 2 wrong use.
 set -eu
 cd "$(dirname "$0")/.."
-# Meson needs Python too, so a machine without it has everything still to install.
-command -v python3 >/dev/null || scripts/deps.sh
+case " $* " in
+*" --no-install "*) ;;
+*) scripts/deps.sh --python ;;
+esac
 exec scripts/python scripts/testing/run_tier.py "$@"

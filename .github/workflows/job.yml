@@ -61,6 +61,17 @@ jobs:
         run: |
           micromamba create -qy -p /opt/python --override-channels -c conda-forge "python=$(cat .python-version)" pip
           ln -s /opt/python/bin/python3 "/opt/python/bin/python$(cat .python-version)" /usr/local/bin
+      # Debian has none. The other jobs test Debian's clang 22, which scripts/deps.sh then installs.
+      - name: Install GCC 16
+        if: inputs.image == 'debian:12' && runner.arch == 'X64'
+        run: |
+          micromamba create -qy -p /opt/gcc --override-channels -c conda-forge gcc=16
+          rm /opt/gcc/lib/gcc/*/*/specs # it would write /opt/gcc/lib into each program
+          printf '#!/bin/sh\nexec /opt/gcc/bin/gcc --sysroot=/ "$@"\n' | tee /usr/local/bin/cc >/usr/local/bin/gcc
+          chmod +x /usr/local/bin/cc /usr/local/bin/gcc
+          ln -s /opt/gcc/bin/gcc-ar /usr/local/bin
+          for name in asan ubsan tsan stdc++ gcc_s; do cp -P /opt/gcc/lib/lib$name.so.* /usr/local/lib; done
+          ldconfig
       - uses: dtolnay/rust-toolchain@master
         if: inputs.rust
         with:

@@ -66,7 +66,7 @@ jobs:
       name: threads
       command: CORACLE_TEST_SEED=${{ github.run_number }} scripts/test.sh --full --strict
 
-  # Fails if a library in the last static release has an update.
+  # Fails if a library in the last static release has an update, or GCC has.
   library-updates:
     uses: ./.github/workflows/job.yml
     with:

@@ -1,13 +1,16 @@
 #!/bin/sh
 # Says what a build lacks, and fails if it lacks anything. Changes nothing.
 set -eu
+here=$(dirname "$0")
+compiler=$("$here/compiler.sh") || compiler=
 
 has() { # kind, name, least version
     case $1 in
+    cc) [ -n "$compiler" ] ;;
     program) command -v "$2" ;;
     protoc) command -v protoc || command -v protoc-c ;;
     meson) printf '%s\n' "$3" "$(meson --version)" | sort -C -V ;;
-    header) echo "#include <$2>" | ${CC:-cc} ${CPPFLAGS:-} -E - ;;
+    header) echo "#include <$2>" | ${compiler:-cc} ${CPPFLAGS:-} -E - ;;
     library) pkg-config --atleast-version="$3" "$2" ;;
     esac >/dev/null 2>&1 </dev/null
 }
@@ -16,13 +19,15 @@ missing= apt= dnf=
 while read -r kind name least deb rpm; do
     [ "$kind" != "#" ] || continue
     ! has "$kind" "$name" "$least" || continue
-    [ "$name" != libllhttp ] || ! "$(dirname "$0")/llhttp.sh" >/dev/null || continue
+    # There a build takes Debian 13's (scripts/packages/llhttp.sh).
+    [ "$name" != libllhttp ] || ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || continue
+    [ "$kind" != cc ] || name="a newer compiler" deb=clang-22 rpm=clang
     [ "$least" = 0 ] || name="$name $least or later"
     missing="$missing
     $name"
     apt="$apt $deb"
     dnf="$dnf $rpm"
-done <"$(dirname "$0")/packages.txt"
+done <"$here/packages.txt"
 [ -n "$missing" ] || exit 0
 
 cat >&2 <<END

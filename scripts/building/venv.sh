@@ -1,12 +1,13 @@
 #!/bin/sh
-# Installs tests/requirements.txt into .deps/venv, for the python3 on PATH. A second run needs no network.
+# Installs tests/requirements.txt into .deps/venv. A second run needs no network.
 set -eu
 cd "$(dirname "$0")/../.."
 venv=.deps/venv
-wanted=$(python3 -VV && pwd -P && cat tests/requirements.txt scripts/building/etcd3_stubs.py)
+python=$(scripts/building/python.sh)
+wanted=$("$python" -VV && pwd -P && cat tests/requirements.txt scripts/building/etcd3_stubs.py)
 [ "$wanted" != "$(cat $venv/made-for 2>/dev/null)" ] || exit 0
 echo "deps.sh: installing with pip, into $venv: tests/requirements.txt"
-python3 -m venv --clear $venv
+"$python" -m venv --clear $venv
 $venv/bin/python -m pip install --quiet --disable-pip-version-check --requirement tests/requirements.txt
 PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION=python $venv/bin/python -B -W ignore scripts/building/etcd3_stubs.py
 echo "$wanted" >$venv/made-for

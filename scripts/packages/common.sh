@@ -17,6 +17,7 @@ if [ "${CORACLE_ARCH:-$arch}" != "$arch" ]; then
     [ "$CORACLE_ARCH" = arm64 ] || fail "CORACLE_ARCH must be $arch or arm64"
     arch=arm64
     cross=aarch64-linux-gnu-
+    scripts/deps.sh --arm64 >&2
     sysroot=$(scripts/packages/sysroot-arm64.sh)
     export STAGE_STRIP="${cross}strip" STAGE_EMULATOR=qemu-aarch64 QEMU_LD_PREFIX="$sysroot"
 fi
@@ -27,42 +28,54 @@ build_in() { # folder, options for meson
     mkdir -p "$build"
     (
         flock 9 # two package scripts may need the same build at once
-        [ -f "$build/build.ninja" ] || meson setup "$@" -Dtests=false --buildtype=release -Db_pie=true 9<&-
+        [ -f "$build/build.ninja" ] || scripts/configure.sh "$@" -Dtests=false --buildtype=release -Db_pie=true 9<&-
         remove_outdated_programs
         # dash would replace the subshell by its last command, and so give the lock up with the descriptor.
         ninja -C "$build" 9<&- || exit
     ) 9<"$build"
 }
 
+# A package must get the newest libraries, and Meson looks for them only when it configures.
+build_with_updates() { # folder, options for meson
+    scripts/packages/llhttp.sh --update >/dev/null
+    remove_if_other_compiler "$1"
+    [ ! -f "$1/build.ninja" ] || flock -o "$1" ninja -C "$1" reconfigure
+    build_in "$@"
+}
+
 build_release() {
     if [ -n "$cross" ]; then
-        scripts/deps.sh --arm64
-        build_in build-arm64 --cross-file "$sysroot/cross.ini"
+        build_with_updates build-arm64 --cross-file "$sysroot/cross.ini"
     else
         scripts/deps.sh
-        build_in build-release
+        build_with_updates build-release
     fi
 }
 
 build_static() {
     scripts/deps.sh --static
-    # The programs hold the compiler's libgcc. Only Debian's has a licence file and updates that we can follow.
-    PATH=/usr/bin:$PATH
     set -- build-static
     if [ -n "$cross" ]; then
-        scripts/deps.sh --arm64
         scripts/packages/sysroot-arm64.sh --update >/dev/null
         set -- build-static-arm64 --cross-file "$sysroot/cross.ini"
     fi
-    # A package must get the newest libraries, and Meson looks for them only when it configures.
     scripts/packages/openssl.sh --update >/dev/null
     scripts/packages/wslay.sh --update >/dev/null
-    scripts/building/llhttp.sh --update
-    [ ! -f "$1/build.ninja" ] || flock -o "$1" ninja -C "$1" reconfigure
-    build_in "$@" -Dstatic=true
+    build_with_updates "$@" -Dstatic=true
     scripts/packages/licenses.sh "$build" "$work/linked"
     refuse_old_libraries "$work/linked/VERSIONS" ||
         echo "${0##*/}: going on with libraries that may lack security fixes" >&2
+}
+
+# Meson keeps a folder's first compiler, and Ninja does not notice an update of it.
+remove_if_other_compiler() { # folder
+    if [ -n "$cross" ]; then present=$("$sysroot/cc" --version); else present=$($(scripts/building/compiler.sh) --version); fi
+    mkdir -p "$1"
+    (
+        flock 9
+        [ "$present" = "$(cat "$1/compiler" 2>/dev/null)" ] || find "$1" -mindepth 1 -delete
+        echo "$present" >"$1/compiler"
+    ) 9<"$1"
 }
 
 # dpkg gives a library the time at which Debian built it, so Ninja can overlook an update.
@@ -82,7 +95,7 @@ refuse_old_libraries() { # a list as in licenses/VERSIONS
     updates=$(CORACLE_ARCH='' scripts/library-updates.sh "$1") && return
     [ -n "$updates" ] || return 1
     echo "$updates" | tee "$work/updates" >&2
-    packages=$(dpkg-query -W -f '${source:Package} ${Package}\n' | sed 's/.* node-llhttp$/llhttp node-llhttp/' |
+    packages=$(dpkg-query -W -f '${source:Package} ${Package}\n' |
         awk 'NR == FNR { due[$1]; next } $1 in due { printf " %s", $2 }' "$work/updates" -)
     fail "static programs would keep these libraries' faults. Update them as root, and build again:
     apt update && apt install --only-upgrade$packages

@@ -5,6 +5,7 @@
 set -eu
 openssl=$("$(dirname "$0")/openssl.sh")
 . "$(dirname "$0")/source-common.sh"
+choose_compiler
 prefix=$deps/curl-$(recipe "")-$(dpkg-query -W -f '${source:Version}' libcurl4-openssl-dev)-$(basename "${openssl:-system}")
 if [ ! -d "$prefix" ]; then
     fetch_lists

@@ -29,6 +29,11 @@ linked() {
     done | sort -u
 }
 
+# For a GCC that is not Debian's. Its libraries name the compiler that they were built with, which is itself.
+gcc_of() { # library
+    readelf -p .comment "$1" 2>/dev/null | sed -n 's/.*GCC: ([^)]*) \([0-9.]*\).*/\1/p' | sort -uV | tail -n 1
+}
+
 rm -f "$folder/VERSIONS"
 packages=
 for file in $(linked) "$@"; do
@@ -44,17 +49,19 @@ for file in $(linked) "$@"; do
         add $(echo "$owner" | cut -d ' ' -f 2,3) "$sysroot/usr/share/doc/${owner##* }/copyright"
         continue
     fi
-    owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}" 2>/dev/null) ||
-        fail "cannot find the licence of $file: no Debian package holds it"
-    packages="$packages ${owner%%: *}"
+    if owner=$(dpkg-query -S "$file" 2>/dev/null || dpkg-query -S "${file#/usr}" 2>/dev/null); then
+        packages="$packages ${owner%%: *}"
+        continue
+    fi
+    case $file in
+    */libgcc.a | */libgcc_eh.a) add gcc "$(gcc_of "$file")" "$(dirname "$0")/../../third_party/libgcc/copyright" ;;
+    *) fail "cannot find the licence of $file: no Debian package holds it" ;;
+    esac
 done
 for package in $(printf '%s\n' $packages | sort -u); do
     add "$(dpkg-query -W -f '${source:Package}' "$package")" \
         "$(dpkg-query -W -f '${source:Version}' "$package")" "/usr/share/doc/${package%:*}/copyright"
 done
 
-if [ -e "$build/third_party/llhttp/libllhttp.a" ]; then
-    llhttp=$(dirname "$0")/../building/llhttp.sh
-    root=$("$llhttp")
-    add llhttp "$("$llhttp" --version "$root")" "$root/usr/share/doc/node-llhttp/copyright"
-fi
+llhttp=$build/third_party/llhttp
+[ ! -f "$llhttp/package" ] || add $(cat "$llhttp/package") "$llhttp/copyright"

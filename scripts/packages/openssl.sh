@@ -7,6 +7,7 @@
 set -eu
 grep -qsx VERSION_CODENAME=bookworm /etc/os-release && ! pkg-config --atleast-version=3.5 libssl || exit 0
 . "$(dirname "$0")/source-common.sh"
+choose_compiler
 
 # As in Debian's package: the folder of openssl.cnf, the checks of RFC 3779 and the fast curves.
 options="--prefix=/usr --openssldir=/usr/lib/ssl enable-rfc3779 no-idea no-mdc2 no-rdrand"
@@ -17,7 +18,7 @@ options="$options no-shared no-module no-dso no-engine no-legacy"
 options="$options no-ml-dsa no-slh-dsa no-quic no-dtls no-cmp no-cms no-ts no-ct"
 
 build() {
-    export CROSS_COMPILE="$cross"
+    export AR="${cross}ar" RANLIB="${cross}ranlib"
     quietly env -C tree CFLAGS="$(compiler_flags)" ./Configure "debian-$arch" $options no-apps no-docs no-tests
     quietly make -C tree -j "$(nproc)" build_libs
     install -D -m 644 -t root/lib tree/libcrypto.a tree/libssl.a

@@ -41,9 +41,10 @@ def version_lines(archive: bytes) -> Iterator[str]:
 
 
 def library(name: str, version: str) -> Component:
-    """Only llhttp is listed by its own version, and not by that of Debian's source package."""
-    release = f"{name}@{quote(version, safe=':')}"
-    purl = f"pkg:generic/{release}" if name == "llhttp" else f"pkg:deb/debian/{release}?arch=source"
+    """The name is that of Debian's source package, except for GCC's libgcc, and for llhttp, a part of node-undici."""
+    quoted = quote(version, safe=":")
+    purls = {"gcc": f"pkg:generic/gcc@{quoted}", "llhttp": f"pkg:deb/debian/libllhttp-dev@{quoted}"}
+    purl = purls.get(name, f"pkg:deb/debian/{name}@{quoted}?arch=source")
     return {"type": "library", "name": name, "version": version, "purl": purl}
 
 

@@ -2,7 +2,9 @@
 # The sources come from the machine's own mirrors, and apt checks their signature. The machine's
 # settings and lists of apt are not touched. Sets $deps, and holds a lock on it until the script ends.
 # CORACLE_ARCH=arm64 selects the cross build: $arch and $cross are as in common.sh.
-deps=$(cd "$(dirname "$0")/../.." && pwd)/.deps
+scripts=$(cd "$(dirname "$0")" && pwd)
+scripts=${scripts%/packages}
+deps=${scripts%/*}/.deps
 arch=$(dpkg --print-architecture)
 cross=
 if [ "${CORACLE_ARCH:-$arch}" != "$arch" ]; then
@@ -77,6 +79,16 @@ from_debian_13() { # package, how its version begins, stem, [--update]
     newest_of "$3"
 }
 
+# Sets $CC to the compiler that also builds the programs.
+choose_compiler() {
+    if [ -n "$cross" ]; then
+        CC=$("$scripts/packages/sysroot-arm64.sh")/cc
+    else
+        CC=$("$scripts/building/compiler.sh")
+    fi
+    export CC
+}
+
 # Those of the hardening flags in meson.build that ask nothing of the code.
 compiler_flags() {
     case $arch in
@@ -88,15 +100,16 @@ compiler_flags() {
         "-fno-delete-null-pointer-checks -fno-strict-overflow -fno-strict-aliasing -ftrivial-auto-var-init=zero"
 }
 
-# Prints a part for the name of a library's folder, so that other flags or options cause a new build.
+# Prints a part for the name of a library's folder, so that another compiler, flag or option causes a new build.
 recipe() { # options
-    echo "$(compiler_flags) $*" | sha256sum | cut -c 1-8
+    echo "$($CC --version | head -n 1) $(compiler_flags) $*" | sha256sum | cut -c 1-8
 }
 
+# Without warnings, which some projects make errors: their sources are older than our compilers.
 cmake_build() { # options; builds in the folder `build`
-    [ -z "$cross" ] || set -- -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_C_COMPILER="${cross}gcc" "$@"
-    quietly cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_POSITION_INDEPENDENT_CODE=ON \
-        -DCMAKE_C_FLAGS="$(compiler_flags) -ffile-prefix-map=$work=." "$@"
+    [ -z "$cross" ] || set -- -DCMAKE_SYSTEM_NAME=Linux "$@"
+    quietly cmake -B build -G Ninja -DCMAKE_POLICY_VERSION_MINIMUM=3.5 -DCMAKE_BUILD_TYPE=None \
+        -DCMAKE_POSITION_INDEPENDENT_CODE=ON -DCMAKE_C_FLAGS="$(compiler_flags) -w -ffile-prefix-map=$work=." "$@"
     quietly ninja -C build
 }
 

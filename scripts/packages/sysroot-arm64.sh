@@ -1,6 +1,7 @@
 #!/bin/sh
-# Prints the path of a folder with Debian's arm64 libraries and meson's cross.ini. If the folder lacks
-# a library, all are downloaded and unpacked. The machine's own packages are not touched.
+# Prints the path of a folder with Debian's arm64 libraries, a compiler `cc` and meson's cross.ini. Debian
+# has no cross GCC that is new enough, so that compiler is clang. If the folder lacks a library,
+# all are downloaded and unpacked. The machine's own packages are not touched.
 #
 #   --update    also if Debian has a newer version of one; static programs carry their libraries
 set -eu
@@ -8,6 +9,8 @@ root=$(cd "$(dirname "$0")/../.." && pwd)
 sysroot=$root/.deps/arm64
 libraries=$("$root/scripts/deps.sh" --list "$(. /etc/os-release && echo "$VERSION_ID")" |
     grep -o 'lib[a-z0-9.-]*-dev')
+# clang has no start-up files and no libgcc of its own.
+libraries="$libraries $(dpkg-query -W -f '${Depends}' clang-22 | grep -o 'libgcc-[0-9]*-dev')"
 if [ "${1:-}" = --update ] || [ "$(cat "$sysroot/libraries" 2>/dev/null)" != "$libraries" ]; then
     mkdir -p "$root/.deps"
     work=$(mktemp -d "$sysroot.XXXXXX")
@@ -39,10 +42,14 @@ if [ "${1:-}" = --update ] || [ "$(cat "$sysroot/libraries" 2>/dev/null)" != "$l
     find "$work/root" -type l -lname '/*' | while read -r link; do
         ln -sfnr "$work/root$(readlink "$link")" "$link"
     done
+    cat >"$work/root/cc" <<END
+#!/bin/sh
+exec clang-22 --target=aarch64-linux-gnu --sysroot='$sysroot' "\$@"
+END
+    chmod +x "$work/root/cc"
     cat >"$work/root/cross.ini" <<END
 [binaries]
-# Without -B, gcc links its own copy of the C library, which gets no security fixes.
-c = ['aarch64-linux-gnu-gcc', '--sysroot=$sysroot', '-B$sysroot/usr/lib/aarch64-linux-gnu']
+c = '$sysroot/cc'
 ar = 'aarch64-linux-gnu-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'

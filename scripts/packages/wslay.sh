@@ -6,6 +6,7 @@
 set -eu
 # shellcheck source=scripts/packages/source-common.sh
 . "$(dirname "$0")/source-common.sh"
+choose_compiler
 
 build() {
     # Its own project would also demand C++, CUnit and Nettle.

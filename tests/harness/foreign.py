@@ -258,13 +258,16 @@ def unpack_previous(folder):
         raise Unavailable("the repository's history lacks commit " + PREVIOUS_COMMIT)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     os.symlink(STORE.parent, Path(folder, ".deps"))
+    llhttp = Path(folder, "scripts/building/llhttp.sh")  # 0.9.0 compiles Debian 12's sources
+    if llhttp.exists() and failure_of(["pkg-config", "--exists", "libllhttp"], folder):
+        fetch("node-llhttp", [llhttp, "--fetch"], folder)
 
 
 def build_previous(folder):
     targets = ["src/cmd/" + name for name in ("etcd", "etcdctl", "etcdutl", "etcd-backup")]
     with tempfile.TemporaryDirectory(dir=folder) as work:
         unpack_previous(work)
-        compile_with(["meson", "setup", "build", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"], work)
+        compile_with([ROOT / "scripts/configure.sh", "build", "-Doptimization=0", "-Ddebug=false", "-Dtests=false"], work)
         compile_with(["ninja", "-C", "build", *targets], work)
         for target in targets:
             shutil.move(Path(work, "build", target), folder)
@@ -309,7 +312,8 @@ RECIPES = {
     "seaweedfs": conda_programs(SEAWEEDFS, "weed"),
     "minio": conda_programs(MINIO, "minio"),
     "ceph": debian_services("radosgw", "ceph-mon", "ceph-osd"),
-    "eslint": node_packages("eslint@10.17.0", "@eslint/js@10.0.1", "globals@17.16.0"),
+    "eslint": node_packages("eslint@10.18.0", "@eslint/js@10.0.1", "globals@17.16.0"),
+    # Not the latest: the manual names it as the first that can log in.
     "patroni-4.1.1": python_packages("patroni[etcd3,psycopg2-binary]==4.1.1"),
     "ansible": python_packages("ansible-core==2.22.1", "ansible-lint==27.1.0")._replace(ordinary=True),
     "host-services": debian_services("openssh-server", "sudo", "ufw", "firewalld"),

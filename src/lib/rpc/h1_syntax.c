@@ -7,17 +7,12 @@
 #define OVERHEAD_FREE_BYTES 16
 #define OVERHEAD_BYTES_MAX  (16 << 10)
 
-static bool is_token(uint8_t c)
-{
-    return c > ' ' && c < 0x7f && (isalnum(c) || strchr("!#$%&'*+-.^_`|~", c));
-}
-
 static enum h1_place chunk_begins(struct h1_syntax *self)
 {
     uint64_t paid =
         self->left < OVERHEAD_BYTES_MAX ? OVERHEAD_FREE_BYTES + 2 * self->left : UINT64_MAX;
     self->overhead -= paid < self->overhead ? paid : self->overhead;
-    return self->left ? H1_CHUNK_DATA : H1_NAME;
+    return self->left ? H1_CHUNK_DATA : H1_FIELD;
 }
 
 static enum h1_place after_line(struct h1_syntax *self)
@@ -26,24 +21,12 @@ static enum h1_place after_line(struct h1_syntax *self)
     self->line_len = 0;
     self->after_cr = false;
     if (self->place == H1_START_LINE)
-        return is_empty ? H1_START_LINE : H1_NAME;
-    if (self->place == H1_VALUE)
-        return H1_NAME;
-    if (self->place == H1_NAME && is_empty)
+        return is_empty ? H1_START_LINE : H1_FIELD;
+    if (self->place == H1_FIELD && is_empty)
         return self->in_chunks ? H1_MESSAGE_END : H1_HEAD_END;
-    if ((self->place == H1_CHUNK_SIZE && !is_empty) || self->place == H1_CHUNK_EXTENSION)
-        return chunk_begins(self);
-    return self->place == H1_CHUNK_END ? H1_CHUNK_SIZE : H1_BROKEN;
-}
-
-static enum h1_place in_chunk_size(struct h1_syntax *self, uint8_t c)
-{
-    if (c == ';' && self->line_len > 1)
-        return H1_CHUNK_EXTENSION;
-    if (!isxdigit(c) || self->line_len > SIZE_DIGITS_MAX)
-        return H1_BROKEN;
-    self->left = self->left << 4 | (uint64_t)(c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10);
-    return H1_CHUNK_SIZE;
+    if (self->place == H1_FIELD)
+        return H1_FIELD;
+    return self->place == H1_CHUNK_END ? H1_CHUNK_SIZE : chunk_begins(self);
 }
 
 static enum h1_place after_byte(struct h1_syntax *self, uint8_t c)
@@ -54,23 +37,21 @@ static enum h1_place after_byte(struct h1_syntax *self, uint8_t c)
         return c == '\n' ? after_line(self) : H1_BROKEN;
     if (c == '\r') {
         self->after_cr = true;
-        return self->has_bare_lf && self->place == H1_VALUE ? H1_BROKEN : self->place;
+        bool is_mixed = self->has_bare_lf && self->place == H1_FIELD && self->line_len > 0;
+        return is_mixed ? H1_BROKEN : self->place;
     }
     self->line_len++;
-    if ((c < ' ' && c != '\t') || c == 0x7f || self->place == H1_CHUNK_END)
-        return H1_BROKEN;
-    if (self->place == H1_CHUNK_SIZE)
-        return in_chunk_size(self, c);
-    if (self->place != H1_NAME)
+    if (self->place != H1_CHUNK_SIZE)
         return self->place;
-    if (c == ':' && self->line_len > 1)
-        return H1_VALUE;
-    return is_token(c) ? H1_NAME : H1_BROKEN;
+    if (!isxdigit(c))
+        return H1_CHUNK_EXTENSION;
+    self->left = self->left << 4 | (uint64_t)(c <= '9' ? c - '0' : (c | 0x20) - 'a' + 10);
+    return self->line_len > SIZE_DIGITS_MAX ? H1_BROKEN : H1_CHUNK_SIZE;
 }
 
 static bool is_harmless_lf(const struct h1_syntax *self, uint8_t c)
 {
-    return c == '\n' && !self->after_cr && self->place <= H1_VALUE && !self->in_chunks &&
+    return c == '\n' && !self->after_cr && self->place <= H1_FIELD && !self->in_chunks &&
            (self->place == H1_START_LINE || self->has_bare_lf || self->line_len == 0);
 }
 
@@ -110,7 +91,7 @@ enum llhttp_errno h1_syntax_execute(struct h1_syntax *self, llhttp_t *parser, st
     size_t used = 0;
     while (used < in.len && e == HPE_OK) {
         struct bytes good = bytes_skip(in, used);
-        if (is_harmless_lf(self, good.data[0])) { /* supply the CR, which llhttp 9 demands */
+        if (is_harmless_lf(self, good.data[0])) { /* supply the CR, which llhttp demands */
             self->has_bare_lf = self->line_len > 0;
             self->after_cr = true;
             e = llhttp_execute(parser, "\r", 1);

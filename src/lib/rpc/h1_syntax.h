@@ -1,16 +1,10 @@
-/* A strict check of the lines of HTTP/1.1 messages (RFC 9112), in front of llhttp.
+/* Follows the lines of HTTP/1.1 messages (RFC 9112), for two rules that llhttp lacks. llhttp
+ * checks all other syntax.
  *
- * If a proxy and this server disagree on where a line ends, a client can hide one request in
- * another. Debian 12's llhttp 8.1.0 is lenient there, so no byte reaches any llhttp before this
- * check has passed it. It refuses:
- *
- *  - a CR without LF (CVE-2023-30589), also at the end of the head (CVE-2025-23167), and other
- *    control characters;
- *  - a field that does not end as the start line does, with CRLF or with a bare LF, and a bare LF
- *    around chunks. Handwritten clients use LF throughout, which no proxy can take for other lines;
- *  - a field that is folded onto the next line (CVE-2024-27982), or whose name is not a token;
- *  - a chunk size that is not hexadecimal digits alone, and chunk data that CRLF does not follow;
- *  - chunk extensions and trailers that outweigh the data (CVE-2024-22019).
+ *  - All lines of a head may end with a bare LF, as those of handwritten clients do. llhttp takes
+ *    either no such line, or any mix, in which a proxy could see other lines than this server does.
+ *  - Chunk sizes, extensions and trailers may not outweigh the data. Otherwise a client could send
+ *    without end, below every limit on a body.
  *
  * Thread: the connection's.  Owns: nothing. */
 #pragma once
@@ -21,8 +15,7 @@
 
 enum h1_place {
     H1_START_LINE,
-    H1_NAME,
-    H1_VALUE,
+    H1_FIELD,
     H1_HEAD_END, /* the parser knows how the body is framed */
     H1_SIZED_BODY,
     H1_CHUNK_SIZE,
@@ -42,6 +35,6 @@ struct h1_syntax {
     uint64_t overhead; /* bytes around the chunks that their data has not paid for */
 };
 
-/* llhttp_execute, with the check. Sets *ret_used if it returns HPE_OK or HPE_PAUSED. */
+/* llhttp_execute, with these rules. Sets *ret_used if it returns HPE_OK or HPE_PAUSED. */
 enum llhttp_errno h1_syntax_execute(struct h1_syntax *self, llhttp_t *parser, struct bytes in,
                                     size_t *ret_used);

@@ -10,6 +10,7 @@ import tempfile
 from pathlib import Path
 
 from harness.programs import need, run
+from harness.verdict import skip_part
 from harness.waiting import wait_for
 from integration.manual.ledger import ROOT
 
@@ -52,12 +53,11 @@ def pending_updates_are_refused(work):
     assert sh(REFUSE, 0).stdout == "unknown\n", "the mirror that is away could have an update"
 
 
-def offer_llhttp(work, revision, number, code):
-    tree, package = work / "node-llhttp", work / "debian/bookworm/llhttp.deb"
-    control = f"Package: node-llhttp\nVersion: {revision}\nArchitecture: all\n"
-    header = "".join("#define LLHTTP_VERSION_%s %s\n" % pair for pair in zip(("MAJOR", "MINOR", "PATCH"), number.split(".")))
-    files = {"DEBIAN/control": control, "usr/share/include/llhttp/llhttp.h": header}
-    for name, text in (files | {f"usr/share/llhttp/{name}.c": code for name in ("api", "http", "llhttp")}).items():
+def offer_llhttp(work, version, code):
+    tree, package = work / "libllhttp-dev", work / "debian/trixie/llhttp.deb"
+    control = f"Package: libllhttp-dev\nVersion: {version}\nArchitecture: all\n"
+    for name, text in {"DEBIAN/control": control, "usr/include/llhttp.h": "", "usr/lib/any/libllhttp.a": code,
+                       "usr/share/doc/libllhttp-dev/copyright": "MIT"}.items():
         run("install", "-D", "-m", "644", "/dev/stdin", tree / name, stdin=text)
     run("dpkg-deb", "--build", tree, package, environment={"SOURCE_DATE_EPOCH": "1000000000"})
     package.with_name("Packages").write_text(f"{control}Filename: ./{package.name}\nSize: {package.stat().st_size}\n"
@@ -66,34 +66,49 @@ def offer_llhttp(work, revision, number, code):
 
 def an_update_of_llhttp_is_taken_and_reported(work):
     def sh(command, status=0):
-        return run("sh", "-euc", "rm -rf lists; mkdir -p lists/partial; apt-get -qq update; " + command,
-                   cwd=work, status=status, environment={"APT_CONFIG": str(work / "config")})
+        return run("sh", "-euc", command, cwd=work, status=status, environment={"APT_CONFIG": str(work / "config")})
 
-    llhttp, source = "scripts/building/llhttp.sh ", work / ".deps/llhttp/usr/share/llhttp/http.c"
-    note, check = f'echo llhttp "$({llhttp} --version .deps/llhttp)" >held', "scripts/library-updates.sh held"
-    (work / "config").write_text(f'Dir::Etc "{work}"; Dir::State::Lists "{work}/lists"; Dir::Cache "{work}";\n'
-                                 'Dir::State::status "/dev/null";\n')
-    offer_llhttp(work, 1, "8.1.0", "unsigned")
+    def library(*options):
+        folder = Path(sh(" ".join([llhttp, *options])).stdout.strip())
+        shutil.copy(folder / "package", work / "held")
+        return (folder / "lib/libllhttp.a").read_text()
+
+    llhttp, check = "scripts/packages/llhttp.sh", "scripts/library-updates.sh held"
+    offer_llhttp(work, "9.2.1-1", "first")
     (work / "sources.list").write_text(f"deb [allow-insecure=yes] copy:{work}/debian/bookworm ./\n")
-    assert "authenticated" in sh(llhttp + "--fetch", 100).stderr
+    assert "authenticated" in sh(llhttp, 1).stderr
     (work / "sources.list").write_text(f"deb [trusted=yes] copy:{work}/debian/bookworm ./\n")
-    offer_llhttp(work, 1, "6.0.10", "too old")
-    assert "libllhttp 9.2.1" in sh(llhttp + "--fetch", 1).stderr and not source.exists()
+    assert library() == "first"
+    sh(check)
 
-    offer_llhttp(work, 2, "8.1.0", "a fix")
-    sh(f"{llhttp} --fetch; {note}")
-    unpacked_ns = source.stat().st_mtime_ns
-    offer_llhttp(work, 3, "8.1.0", "a fix")
-    sh(f"{check}; {llhttp} --update")
-    assert source.stat().st_mtime_ns == unpacked_ns, "only other files of the package have changed"
+    offer_llhttp(work, "9.2.1-1+deb13u1", "a fix")
+    assert library() == "first", "an ordinary build needs no network"
+    assert "has an update: 9.2.1-1+deb13u1" in sh(check, 1).stdout
+    assert library("--update") == "a fix"
+    sh(check)
+    assert "llhttp 8.1.0 has an update" in sh("echo llhttp 8.1.0 >held; " + check, 1).stdout, "as 0.9.0 lists it"
+    (work / "debian/trixie/llhttp.deb").unlink()
+    assert "going on" in sh(llhttp + " --update").stderr and library() == "a fix"
 
-    offer_llhttp(work, 4, "8.1.0", "another fix")
-    assert "has an update" in sh(check, 1).stdout
-    sh(f"{llhttp} --update; {note}; {check}")
-    assert source.read_text() == "another fix" and source.stat().st_mtime_ns > unpacked_ns
-    assert "llhttp 8.1.0 has an update" in sh("echo llhttp 8.1.0 >held; " + check, 1).stdout, "as 0.6.0 lists it"
-    (work / "debian/bookworm/llhttp.deb").unlink()
-    assert "going on" in sh(llhttp + "--update").stderr and source.exists()
+
+def libgcc_is_listed_and_checked(work):
+    """Also if its compiler is no package of Debian."""
+    def check(status):
+        return run("scripts/library-updates.sh", "licenses/VERSIONS", cwd=work, status=status,
+                   environment={"APT_CONFIG": str(work / "config")}).stdout
+
+    compiler = run(ROOT / "scripts/building/compiler.sh", "--gcc", status=None).stdout.split()
+    if not compiler:
+        skip_part("libgcc's licence: no GCC that builds releases")
+        return
+    libgcc = shutil.copy(run(*compiler, "-print-libgcc-file-name").stdout.strip(), work)
+    run(ROOT / "scripts/packages/licenses.sh", work / "no-build", work / "licenses", libgcc)
+    version = run(*compiler, "-dumpfullversion").stdout.strip()
+    assert (work / "licenses/VERSIONS").read_text() == f"gcc {version}\n"
+    assert "Runtime Library" in (work / "licenses/gcc.txt").read_text() and (work / "licenses/common-licenses/GPL-3").exists()
+    check(0)
+    (work / "licenses/VERSIONS").write_text("gcc 16.0.1\n")
+    assert check(1) == f"gcc 16.0.1 has an update: {version}\n"
 
 
 def an_updated_library_is_linked_although_it_looks_old(work):
@@ -125,5 +140,7 @@ if __name__ == "__main__":
         shutil.copytree(ROOT / "scripts", Path(scratch, "scripts"))
         shutil.copy(ROOT / "VERSION", scratch)
         pending_updates_are_refused(Path(scratch))
-        an_update_of_llhttp_is_taken_and_reported(Path(scratch))
+        if "bookworm" in Path("/etc/os-release").read_text():  # other systems have their own llhttp
+            an_update_of_llhttp_is_taken_and_reported(Path(scratch))
+            libgcc_is_listed_and_checked(Path(scratch))
         an_updated_library_is_linked_although_it_looks_old(Path(scratch))

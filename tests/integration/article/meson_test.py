@@ -40,7 +40,7 @@ def build(root, options):
     commands, _ = own_commands()
     inside(root, "[ ! -d build-install ] || meson configure build-install --prefix=/usr/local\n"
                  "find /etc/systemd/system -lname '/opt/*' -delete")  # from an earlier run with --root
-    inside(root, commands.replace("meson setup", "meson setup -Dwerror=true " + options))
+    inside(root, commands.replace("configure.sh", "configure.sh -Dwerror=true " + options))
     assert not (root / CLONE / "build-install/tests").exists(), "no tests, although cmocka is there"
 
 

@@ -86,7 +86,7 @@ def check_collection(release, version, work):
 
 
 def main():
-    need("git", "ansible-galaxy", "gpg", "gpg-agent", "buildah", "rpmbuild", "dpkg-deb", "aarch64-linux-gnu-gcc", "qemu-aarch64")
+    need("git", "ansible-galaxy", "gpg", "gpg-agent", "buildah", "rpmbuild", "dpkg-deb", "clang-22", "aarch64-linux-gnu-ld", "qemu-aarch64")
     if run("dpkg", "--print-architecture").stdout != "amd64\n":
         skip("a whole release is made on x86-64")
     state = run("sh", "-c", "git rev-parse --is-shallow-repository; git status -s -uno", cwd=ROOT, status=None).stdout

@@ -7,10 +7,12 @@ for a build. And how they share a build folder.
 import functools
 import itertools
 import os
+import re
 import shutil
 import tempfile
 from pathlib import Path
 
+from harness import foreign
 from harness.programs import need, run
 from harness.verdict import skip_part
 from integration.manual.ledger import ROOT
@@ -111,6 +113,60 @@ def versions_of_a_patch_release(work):
     check_ascending(versions)
 
 
+def versions_after_an_older_peer_is_dropped(work):
+    clone = work / "dropped"
+    git = new_clone(clone, "scripts/version.sh")
+
+    def version_after(name, text):
+        commit_file(clone, name, text)
+        return run(clone / "scripts/version.sh").stdout.strip().replace(git("rev-parse", "HEAD")[:7], "HEAD")
+
+    commit_file(clone, "OLDEST_PEER", "1.8.0")
+    versions = [version_after(*change) for change in (
+        ("VERSION", "1.9.0"), ("code.c", ""), ("VERSION", "1.9.1"), ("OLDEST_PEER", "1.9.0"), ("VERSION", "1.10.0"))]
+    assert versions == ["1.9.0", "1.9.0+1.gHEAD", "1.9.1", "1.9.99+1.gHEAD", "1.10.0"], versions
+    check_ascending(versions)
+
+
+def the_changelog_names_each_releases_commit():
+    """A release's own commit cannot be in it, so the newest may lack it until it becomes the previous one."""
+    sections = re.findall(r"(?m)^## (\d\S+) .*\n\n(?:Commit `(\w+)`)?", (ROOT / "CHANGELOG.md").read_text())
+    assert any(commit.startswith(foreign.PREVIOUS_COMMIT) for _, commit in sections)
+    for number, (release, commit) in enumerate(sections):
+        if release != "0.1.0" and (commit or number):  # that one had no file VERSION
+            assert git_in(ROOT, "show", f"{commit or 'none'}:VERSION") == release
+
+
+def an_old_compiler_is_refused(work):
+    """Stand-ins for the machine's compilers tell the preprocessor their versions."""
+    folder = work / "compilers"
+    folder.mkdir()
+    real = shutil.which(run(ROOT / "scripts/building/compiler.sh").stdout.split()[-1])
+
+    def offer(name, gcc, clang=0):
+        (folder / name).write_text(f'#!/bin/sh\n[ "$1" != --version ] || exec echo {name} {clang or gcc} Free Software Foundation\n'
+                                   f'exec {real} -w -D__GNUC__={gcc} -D__clang_major__={clang} "$@"\n')
+        (folder / name).chmod(0o755)
+
+    def ask(*command, status=0, **more):
+        return run(*command, status=status, cwd=ROOT, environment={"PATH": f"{folder}:{os.environ['PATH']}", "CC": ""} | more)
+
+    for name in "cc", "gcc", "gcc-16":
+        offer(name, 15)
+    for name in "clang", "clang-22":
+        offer(name, 4, 21)
+    refusal = "needs GCC 16 or later, or clang 22 or later, but cc is cc 15"
+    assert refusal in ask("scripts/building/deps-check.sh", status=1).stderr
+    assert refusal in ask("scripts/configure.sh", work / "refused", status=1).stderr
+    assert refusal in ask("meson", "setup", work / "refused", status=1, CC="cc").stdout
+    offer("clang-22", 4, 22)
+    assert ask("scripts/building/compiler.sh").stdout == "clang-22\n"
+    ask("scripts/building/compiler.sh", status=1, CC="cc")
+    ask("scripts/building/compiler.sh", "--gcc", status=1)
+    offer("gcc-16", 16)
+    assert ask("scripts/building/compiler.sh").stdout == "gcc-16\n"
+
+
 def without_a_base_every_file_has_changed(work):
     clone, script = work / "pushed", "scripts/gates/changed.sh"
     git = new_clone(clone, script)
@@ -136,7 +192,10 @@ def a_strange_system_is_told_what_to_install(work):
     (work / "os-release").write_text("ID=other\n")
     script = 'mount --bind "$0" /etc/os-release && exec "$1"'
     deps = ["unshare", "--mount", "sh", "-c", script, work / "os-release", ROOT / "scripts/deps.sh"]
-    assert run(*deps).stderr == "", "it has all that built these programs"
+    # On Debian 12 the build has taken Debian 13's llhttp, which another system must have itself.
+    (work / "libllhttp.pc").write_text("Name: llhttp\nDescription: a stand-in\nVersion: 9.2.1\n")
+    with_llhttp = {"PKG_CONFIG_PATH": f"{work}:{os.environ.get('PKG_CONFIG_PATH', '')}"}
+    assert run(*deps, environment=with_llhttp).stderr == "", "it has all that built these programs"
     said = run(*deps, status=1, environment={"PKG_CONFIG_LIBDIR": "/nonexistent", "PKG_CONFIG_PATH": ""}).stderr
     assert "libssl 3.0 or later" in said and " openssl-devel" in said and "meson" not in said, said
 
@@ -148,7 +207,6 @@ def an_unknown_release_is_tried(work):
         return
     scripts = shutil.copytree(ROOT / "scripts", work / "unknown/scripts")
     (scripts / "building/apt-install.sh").write_text('#!/bin/sh\necho "asked for $*"; exit 100\n')
-    (scripts / "building/llhttp.sh").write_text('#!/bin/sh\n[ "$1" = --fetch ]\n')
     (scripts / "dpkg-query").symlink_to("/bin/false")
     for release in "ID=ubuntu\nVERSION_ID=26.04\n", "ID=debian\n":
         (work / "os-release").write_text(release)
@@ -173,6 +231,9 @@ if __name__ == "__main__":
     with tempfile.TemporaryDirectory(prefix="coracle-sources-") as folder:
         versions_order_packages(Path(folder))
         versions_of_a_patch_release(Path(folder))
+        versions_after_an_older_peer_is_dropped(Path(folder))
+        the_changelog_names_each_releases_commit()
+        an_old_compiler_is_refused(Path(folder))
         without_a_base_every_file_has_changed(Path(folder))
         a_strange_system_is_told_what_to_install(Path(folder))
         an_unknown_release_is_tried(Path(folder))

@@ -73,7 +73,7 @@ def check_images(folder, emulator):
 def main():
     if platform.machine() != "x86_64":
         skip("the cross build starts from x86-64")
-    need("aarch64-linux-gnu-gcc", "qemu-aarch64", "buildah", "ip")
+    need("clang-22", "aarch64-linux-gnu-ld", "qemu-aarch64", "buildah", "ip")
     if run(*UNSHARE, *MOUNT_FORMATS, status=None).returncode:
         skip("no binfmt_misc in user namespaces")
     emulator = Path(foreign.program("qemu-static"), "usr/bin/qemu-aarch64-static")

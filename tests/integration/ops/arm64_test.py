@@ -29,7 +29,7 @@ def unpack(work):
         run("dpkg-deb", "-x", deb, work)
     sysroot = run(ROOT / "scripts/packages/sysroot-arm64.sh").stdout.strip()
     libraries = work / "usr/lib/aarch64-linux-gnu"
-    run("aarch64-linux-gnu-gcc", f"--sysroot={sysroot}", f"-I{work}/usr/include", ROOT / "examples/lock.c",
+    run(sysroot + "/cc", f"-I{work}/usr/include", ROOT / "examples/lock.c",
         f"-L{libraries}", f"-Wl,-rpath,{libraries}", "-lcoracle", "-o", work / "usr/bin/lock")
     for program in (work / "usr/bin").iterdir():
         (work / program.name).write_text(f'#!/bin/sh\nexec qemu-aarch64 -L "{sysroot}" "{program}" "$@"\n')
@@ -77,7 +77,7 @@ def check_cluster(work):
 if __name__ == "__main__":
     if platform.machine() != "x86_64":
         skip("the cross build starts from x86-64")
-    need("aarch64-linux-gnu-gcc", "qemu-aarch64", "dpkg-deb", "rpmbuild")
+    need("clang-22", "aarch64-linux-gnu-ld", "qemu-aarch64", "dpkg-deb", "rpmbuild")
     with tempfile.TemporaryDirectory(prefix="coracle-arm64-") as folder:
         unpack(Path(folder))
         check_cluster(Path(folder))
