@@ -19,7 +19,7 @@ struct status_reply {
     struct json_writer json; /* writes into `out` */
     bool more;               /* set by a part that wants another slice */
     size_t kept_bytes;       /* of the three buffers, as last counted */
-    /* For the part: both are empty in the first slice. */
+    /* For the part: all are empty in the first slice. */
     void *state;
     struct buf cursor, found;
     err (*part)(struct status_reply *reply);
