@@ -26,7 +26,7 @@ const struct command *command_find(const struct command *self, const char *name)
         const struct command *child = &self->children[i];
         if (strcmp(child->name, name) == 0)
             return child;
-        if (len > 0 && strncmp(child->name, name, len) == 0) {
+        if (len > 0 && !child->needs_whole_name && strncmp(child->name, name, len) == 0) {
             found[child->yields] = child;
             counts[child->yields]++;
         }

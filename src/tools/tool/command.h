@@ -42,6 +42,7 @@ struct command {
     /* Of a command that was added later: a shortened name that also fits an older command means
      * the older one, as it did before. */
     bool yields;
+    bool needs_whole_name; /* because a part of it means something else to users */
     /* `run` checks the number of arguments. Any other command refuses all arguments. */
     bool takes_arguments;
     /* The formats of -w that a command which changes something cannot print. They are refused
