@@ -14,7 +14,7 @@ lint)
     exec $tools/ruff check --quiet --no-cache --output-format=concise "$@"
     ;;
 types)
-    [ $# -gt 0 ] || set -- $(find bench scripts packaging -name '*.py')
+    [ $# -gt 0 ] || set -- $(find bench examples scripts packaging -name '*.py')
     exec $tools/mypy --cache-dir=.deps/mypy "$@"
     ;;
 *)

@@ -115,16 +115,19 @@ def require_go():
 
 
 def go_program(module, package, ordinary=False, link_flags="-s -w", compile_flags=""):
-    """The modules of one etcd release name the same versions, so they share Go's cache of compiled packages."""
+    """The modules of one etcd release name the same versions, so they share Go's cache of compiled packages.
+    The package "..." gives a folder with all programs of the module."""
+    result, sources = (".", "**") if package == "..." else ("program", package)
+
     def build(folder):
         go = require_go()
         failure = failure_of([go, "build", "-buildvcs=false", "-gcflags=" + compile_flags, "-ldflags=" + link_flags,
-                              "-o", folder / "program", "./" + package],
+                              "-o", folder / result, "./" + package],
                              SOURCES / module, GOFLAGS="-mod=readonly", GOWORK="off", CGO_ENABLED="0")
         if any(sign in failure for sign in GO_IS_OFFLINE):
             raise Unavailable("etcd's Go modules cannot be fetched")
         assert not failure, "go build of %s/%s: %s" % (module, package, failure)
-    return Recipe(build, "program", contents(module + "/go.*", os.path.join(module, package, "*.go")), ordinary)
+    return Recipe(build, result, contents(module + "/go.*", os.path.join(module, sources, "*.go")), ordinary)
 
 
 def build_node(folder):
@@ -133,12 +136,15 @@ def build_node(folder):
     fetch("npm's etcd3", ["npm", "install", "--no-package-lock", "--no-audit", "--no-fund", "--ignore-scripts"], folder)
 
 
-def build_java(folder):
-    require_maven()
-    require("javac")
-    fetch("jetcd", ["mvn", "-q", "-B", "-f", SOURCES / "java/pom.xml", MAVEN_COPY + "-dependencies",
-                    "-DoutputDirectory=%s/lib" % folder], folder)
-    compile_with(["javac", "--release", "25", "-cp", "lib/*", "-d", ".", SOURCES / "java/Gauntlet.java"], folder)
+def java_programs(project):
+    """A folder with the classes, and their libraries in lib/."""
+    def build(folder):
+        require_maven()
+        require("javac")
+        fetch("jetcd", ["mvn", "-q", "-B", "-f", SOURCES / project / "pom.xml", MAVEN_COPY + "-dependencies",
+                        "-DoutputDirectory=%s/lib" % folder], folder)
+        compile_with(["javac", "--release", "25", "-cp", "lib/*", "-d", ".", *(SOURCES / project).glob("*.java")], folder)
+    return Recipe(build, ".", contents(project + "/*"), True)
 
 
 def build_zookeeper(folder):
@@ -285,7 +291,9 @@ RECIPES = {
     "go-client": go_program("client37", "client", ordinary=True),
     "go-gauntlet": go_program("client37", "gauntlet", ordinary=True),
     "node": Recipe(build_node, ".", contents("node/*"), True),
-    "java": Recipe(build_java, ".", contents("java/*"), True),
+    "java": java_programs("java"),
+    "java-examples": java_programs("../../../examples/java"),
+    "go-examples": go_program("../../../examples/go", "...", ordinary=True),
     "go-actors": go_program("client37", "actors", ordinary=True),
     "go-holder": go_program("client37", "holder", ordinary=True),
     "go-loads": go_program("client37", "loads", ordinary=True),

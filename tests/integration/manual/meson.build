@@ -1,6 +1,7 @@
 # The manual: its pages, and its commands as a reader types them.
 process_tests += [
   ['manual-pages', 'essential', [files('pages_test.py'), etcd_exe, etcdctl_exe]],
+  ['manual-programs', 'ordinary', [files('programs_test.py'), etcd_exe, etcdctl_exe, etcdutl_exe]],
   ['manual-site', 'release', [files('site_test.py')], {'build': 'plain'}],
   ['manual-drills', 'release', [files('drills_test.py'), build_root, clock_shift], {'build': 'plain'}],
   ['manual-guides', 'release', [files('guides_test.py'), build_root], {'build': 'plain'}],
