@@ -66,9 +66,9 @@ def draw_panel(panel: Panel, page: str, x: int, y: int) -> list[str]:
 
 
 def draw(page: str) -> str:
-    caption = [find(r"compare (Coracle \S+) with (etcd \S+)", page).expand(r"\1 and \2. Runs vary by 30 % or more."),
-               find(r"a virtual one with (.+? cores)", page).expand(
-                   r"Three members and the load generator share one virtual machine with \1.")]
+    caption = [find(r"compare (Coracle \S+) with (etcd \S+)\. ", page).expand(r"\1 and \2. Runs vary by 30 % or more."),
+               find(r"machine has .*?(\d+ cores)", page).expand(
+                   r"Three members and the load generator share one machine with \1.")]
     bottom = MARGIN + len(PANELS) // COLUMNS * PANEL_HEIGHT
     width, height = MARGIN + COLUMNS * PANEL_WIDTH, bottom + len(caption) * CAPTION_LINE + MARGIN // 2
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
