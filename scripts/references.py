@@ -1,5 +1,5 @@
 #!/usr/bin/env -S sh -c 'exec "${0%/*}/../scripts/python" "$0" "$@"'
-"""Generates the manual's references of settings, commands, metrics, problems and Coracle's gRPC service.
+"""Generates the manual's references of settings, commands, metrics, problems and the v3 API.
 
 Each page begins with a written introduction. Everything below its marker is replaced.
 """
@@ -29,7 +29,7 @@ def pages(programs: pathlib.Path) -> dict[str, str]:
         "commands-etcdutl.md": commands_page.tool(programs / "etcdutl"),
         "commands-etcd-backup.md": commands_page.tree(programs / "etcd-backup"),
         "commands-etcd-bench.md": commands_page.flags_only(programs / "etcd-bench"),
-        "client-changes.md": client_changes_page.tables(),
+        "mixed-clusters.md": client_changes_page.tables(),
         "metrics.md": metrics_page.tables(),
         "problems.md": problems_page.sections(),
         "grpc-api.md": grpc_page.tables(),

@@ -9,14 +9,15 @@ GATES = {
     "AllBeta": "sets all beta gates that are not named",
     "InitialCorruptCheck": "[compares the data](../operating/maintenance.md#corruption-checks) "
                            "with the other members' before serving",
-    "CompactHashCheck": "[compares the hashes of compactions](../operating/maintenance.md#corruption-checks); "
-                        "on unless set to `false`",
-    "LeaseCheckpoint": "keeps the remaining time of [leases](../getting-started/leases.md) over a change of leader",
+    "CompactHashCheck": "[compares the hashes of compactions](../operating/maintenance.md#corruption-checks)",
+    "LeaseCheckpoint": "keeps the remaining time of [leases](guarantees.md#leases) over a change of leader",
     "LeaseCheckpointPersist": "also stores that time below cluster version 3.6; needs `LeaseCheckpoint`",
     "SetMemberLocalAddr": "dials other members from the advertised peer address",
     "FastLeaseKeepAlive": "renews a lease without waiting until the leader has applied all committed writes",
     "PriorityRequest": "gives revocations of leases priority under overload",
 }
+# The tables hold what etcd prints for these, although Coracle runs both checks unless they are turned off.
+DEFAULTS = {"corrupt-check-time": "10m", "CompactHashCheck": "true"}
 OLD = {
     "debug": "taken as `--log-level=debug`",
     "discovery": "has no effect. A member without data is refused, unless it also has `--initial-cluster` or another "
@@ -65,13 +66,13 @@ def tables() -> str:
             if standing == "INERT":
                 inert.append(f"`--{flag}`")
             else:
-                text += line(f"`--{flag}`", default and f"`{default}`", meaning,
+                text += line(f"`--{flag}`", default and f"`{DEFAULTS.get(flag, default)}`", meaning,
                              {"NULL": "", "-": "none"}.get(key, f"`{key}`"))
     text += table("Feature gates", "gate", "stage", "default", "meaning")
     for name, stage, default, standing in rows((ROOT / "src/member/config/gates_table.h").read_text()):
         if standing == "INERT":
             inert.append(f"the gate `{name}`")
         else:
-            text += line(f"`{name}`", stage.lower(), f"`{default}`", GATES[name])
+            text += line(f"`{name}`", stage.lower(), f"`{DEFAULTS.get(name, default)}`", GATES[name])
     text += "\n## Accepted without effect\n\nThese tune parts of etcd that Coracle lacks or handles by itself.\n\n"
     return text + "".join(f"- {name}\n" for name in inert) + old_table(flags)

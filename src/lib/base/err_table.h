@@ -75,7 +75,7 @@ X(ERR_AUTH_STATE_INCOMPLETE, 14,
   "etcdserver: this member has missed changes of users and roles, and waits for a new store")
 X(ERR_AUTH_REVISION_BEHIND, 14,
   "etcdserver: other members have a higher auth revision, and would drop this member's writes; use "
-  "another member, and replace this one as docs/deploying/mixed-authentication.md describes")
+  "another member, and replace this one as docs/reference/mixed-clusters.md describes")
 X(ERR_VERIFY_ONLY_KEY, 2, "auth: token signing attempted with verify-only key")
 X(ERR_PASSWORD_TOO_LONG, 2, "bcrypt: password length exceeds 72 bytes")
 X(ERR_PASSWORD_ZERO_BYTE, 3, "bcrypt: password holds a zero byte")

@@ -196,7 +196,7 @@ enum share_kind {
     SHARE_REST,
 };
 
-/* Every bound on memory that no other bound includes. A test compares docs/reference/limits.md with
+/* Every bound on memory that no other bound includes. A test compares docs/internals/overload.md with
  * this table. */
 static const struct share {
     const char *purpose;

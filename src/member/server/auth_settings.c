@@ -62,7 +62,7 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
     if (view->auth_standing.differs && !self->said_differs)
         LOGW(
             "another member has applied more changes of users and roles than this one, so they may "
-            "disagree about writes: see docs/deploying/mixed-authentication.md",
+            "disagree about writes: see docs/reference/mixed-clusters.md",
             LOG_UINT("auth-revision", view->auth.revision),
             LOG_BOOL("serves-clients", !view->auth_standing.serves_nobody),
             LOG_PROBLEM("users-differ"));
@@ -70,12 +70,12 @@ void auth_settings_note_view(struct auth_settings *self, const struct replica_vi
         LOGE(
             "refusing writes, because other members have a higher auth revision and would drop "
             "them; save a snapshot of this member, and replace it while a correct Coracle "
-            "member leads: see docs/deploying/mixed-authentication.md",
+            "member leads: see docs/reference/mixed-clusters.md",
             LOG_UINT("auth-revision", view->auth.revision), LOG_PROBLEM("users-differ"));
     if (view->auth.disputed_index && !self->said_disputed)
         LOGW(
             "refused an entry that older releases of etcd apply; if this cluster has or had such a "
-            "member, their data differ: see docs/deploying/mixed-authentication.md",
+            "member, their data differ: see docs/reference/mixed-clusters.md",
             LOG_UINT("entry-index", view->auth.disputed_index), LOG_PROBLEM("users-differ"));
     self->said_disputed = view->auth.disputed_index != 0;
     self->said_refuses = view->auth_standing.refuses_writes;

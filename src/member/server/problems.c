@@ -53,7 +53,7 @@ static const struct row {
     {"lagging", WARNING, "health", "Check its disk and network." ASK_FIRST, TROUBLE_LAGS},
     {"behind", WARNING, "health", "Read its log." ASK_FIRST, TROUBLE_BEHIND,
      TROUBLE_STOPPING | TROUBLE_UNREPORTED},
-    {"users-differ", CRITICAL, "health", "See docs/deploying/mixed-authentication.md.",
+    {"users-differ", CRITICAL, "health", "See docs/reference/mixed-clusters.md.",
      TROUBLE_WRITES_DROPPED, TROUBLE_LACKS_USERS},
     {"overload", WARNING, "health", "`etcdctl top` at this member names the busiest clients.",
      TROUBLE_OVERLOADED},

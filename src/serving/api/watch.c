@@ -8,7 +8,7 @@
  * answers are not read. A stream ends only with Unavailable, which makes clients begin again.
  *
  * Thread: the front's.
- * See docs/getting-started/watch.md. */
+ * See docs/reference/guarantees.md. */
 #include "api/watch_internal.h"
 
 #include "api/kv.h"

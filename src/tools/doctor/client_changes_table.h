@@ -1,5 +1,5 @@
 /* What clients lose between etcd 3.4 and 3.7. The preflight prints the rows that apply, and
- * scripts/references.py makes docs/reference/client-changes.md from them. No include guard.
+ * scripts/references.py makes docs/reference/mixed-clusters.md from them. No include guard.
  *
  * CHANGE(scope, since, text, affected, remedy)
  *   scope  ALWAYS, or WITH_AUTH if it matters only while authentication is on

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The RPM by docs/deploying/centos.md: made, published, installed from a file and from the repository, used as guides for etcd
+"""The RPM by docs/getting-started/install.md: made, published, installed from a file and from the repository, used as guides for etcd
 3.3 say, upgraded and removed.
 
 The hosts are Debian, made to resemble CentOS 7 (harness/centos.py).

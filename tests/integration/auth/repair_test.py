@@ -18,7 +18,7 @@ from callers import FLAGS, READWRITE, Caller, check_team, lock_up
 
 
 def repair(cluster, complete):
-    """docs/deploying/mixed-authentication.md"""
+    """docs/reference/mixed-clusters.md"""
     lacking = [member for member in cluster.members if member is not complete]
     for member in lacking:
         member.wait_for_log("another member has applied more changes of users")

@@ -231,7 +231,7 @@ def moves_within_their_chart():
             box.run(["/prestop.sh"], POD)
             assert ctl("--user=root:hidden", "get", "key") == "key\nvalue\n"
             ctl("get", "key", status=1)
-        export = (foreign.ROOT / "docs/deploying/bitnami-chart.md").read_text().split("  - |\n")[1].split("```")[0]
+        export = (foreign.ROOT / "docs/deploying/docker.md").read_text().split("  - |\n")[1].split("```")[0]
         for old, new in ("value", "later"), ("later", "last"):  # the init container runs at each start
             box.run(["sh", "-ec", export.replace("=3.5", "=3.4")], {"PATH": "/usr/local/bin:/usr/bin:/bin"})
             with box.serving(["/theirs"], POD):

@@ -41,7 +41,10 @@ def prepare_builder(host):
 
 
 def readme(host):
-    (try_it,), (install,) = blocks("README.md", "Try it"), blocks("README.md", "Install")
+    ((alone, _), try_it), (install,) = blocks("README.md", "Try it"), blocks("README.md", "Install")
+    enter(host, """set -m; { %s} &
+        until build/src/cmd/etcdctl put one member 2>/dev/null; do kill -0 $! || exit; sleep 1; done
+        kill -INT -- -$!; wait""" % alone, user=USER)
     assert enter(host, *try_it, user=USER).endswith("OK\nkey\nvalue\n")
     enter(host, *install, user=USER)
     enter(host, "etcdctl put key value; sudo systemctl stop etcd", "OK\n", user=USER)

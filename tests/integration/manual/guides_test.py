@@ -22,7 +22,7 @@ def at(host):
 
 
 def looking(reader):
-    for page in "etcdctl.md", "leases.md", "doctor.md", "troubleshooting.md", "top-and-du.md":
+    for page in "etcdctl.md", "doctor.md", "troubleshooting.md", "top-and-du.md":
         reader.follow(page)
     enter(reader.admin, CURL % ("app", "app") + "-f https://192.168.0.11:2379/status/data")
     reader.follow("monitoring.md", "Health checks: liveness and readiness probes")

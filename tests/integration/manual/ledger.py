@@ -14,7 +14,7 @@ MANUAL = [page for page in sorted(ROOT.glob("docs/*/*.md")) if page.parent.name 
 PAGES += [*MANUAL, ROOT / "docs/internals/releasing.md"]
 assert len({page.name for page in PAGES}) == len(PAGES), "the ledger names a page without its folder"
 THIS_TEST = pathlib.Path(sys.argv[0]).resolve()
-NOT_COMMANDS = ("c", "json", "text", "yaml")
+NOT_COMMANDS = ("c", "go", "json", "text", "yaml")
 HEADING_OR_BLOCK = re.compile(r"^#+ ([^\n]*)|^ *```(\w*)\n(.*?)^ *```\n(?:\n```text\n(.*?)^```)?", re.S | re.M)
 
 _scripts = []

@@ -81,6 +81,23 @@ def chart():
             yield "the README's chart differs from performance.md; run bench/chart.py"
 
 
+def earlier_releases(pages):
+    """The changelog, the page on upgrades and the list of stored data name them. Other pages describe today's product."""
+    current = (ROOT / "VERSION").read_text().strip()
+    releases = set(re.findall(r"(?m)^## (\d\S+) ", (ROOT / "CHANGELOG.md").read_text())) - {current}
+    for name, text in pages.items():
+        if name not in ("CHANGELOG.md", "docs/operating/upgrade.md", "docs/internals/files.md"):
+            text = re.sub(r"(?ms)^## Software that has been tried.*", "", text)  # others' versions
+            for release in releases & set(re.findall(r"(?<![\w.])\d+\.\d+\.\d+(?!\.?\d)", text)):
+                yield "%s names the earlier release %s" % (name, release)
+
+
+def diaries():
+    assert list(earlier_releases({"sample.md": "Measured on 0.7.0."})) and not list(earlier_releases({"sample.md": "10.0.7.0"}))
+    pages = {INDEX, *PAGES, *INTERNALS, *ROOT.glob("packaging/**/*.md")}
+    yield from earlier_releases({str(page.relative_to(ROOT)): page.read_text() for page in sorted(pages)})
+
+
 def symptoms(programs):
     code = b"".join(pathlib.Path(program).read_bytes() for program in programs)
     page = prose(ROOT / "docs/operating/troubleshooting.md")
@@ -124,7 +141,7 @@ def privileges():
 def translation():
     """The Chinese guide has only commands and outputs of the English pages."""
     english = {(re.sub(r"^# on .*\n| +# .*", "", commands), output)
-               for page in ("install.md", "centos.md", "cluster.md", "v2.md")
+               for page in ("install.md", "cluster.md", "v2.md")
                for commands, output in blocks(page)}
     for commands, _ in set(blocks("cluster.zh.md")) - english:
         yield "cluster.zh.md: no English page has this block:\n" + commands
@@ -133,4 +150,4 @@ def translation():
 if __name__ == "__main__":
     sys.exit("\n".join([*links(), *index(), *cited_pages(), *internals(), *references(sys.argv[1]), *chart(),
                         *symptoms(sys.argv[1:]), *translation(), *packaged_settings(), *tests_named(),
-                        *unset_variables(), *privileges(), *mismatches()]) or 0)
+                        *diaries(), *unset_variables(), *privileges(), *mismatches()]) or 0)

@@ -13,7 +13,7 @@ from harness.waiting import wait_for
 from moving import run_named
 from pasts import ROOT, Past
 
-REMEDY = "replace this one as docs/deploying/mixed-authentication.md describes"
+REMEDY = "replace this one as docs/reference/mixed-clusters.md describes"
 
 
 def grant_applied_twice(cluster):

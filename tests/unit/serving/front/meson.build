@@ -1,6 +1,6 @@
 test('front-bounds', executable('front_bounds_test', 'bounds_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit',
-  args: files(meson.project_source_root() / 'docs/reference/limits.md'))
+  args: files(meson.project_source_root() / 'docs/internals/overload.md'))
 test('front-admission', executable('front_admission_test', 'admission_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-common-share', executable('front_common_share_test', 'common_share_test.c',
