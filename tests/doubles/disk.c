@@ -65,13 +65,14 @@ static void node_power_off(struct disk *self, struct inode *node)
     }
     node->device_size = node->size;
     node->size_dirty = false;
-    node->failures = node->told = 0;
+    node->failures = node->reported = 0;
 }
 
 static void node_kill(struct disk *self, struct inode *node)
 {
-    if (node->failures != node->told && prng_below(&self->prng, 2))
-        node->told = node->failures; /* the kernel has forgotten the file, and what it had to say */
+    if (node->failures != node->reported && prng_below(&self->prng, 2))
+        node->reported =
+            node->failures; /* the kernel has forgotten the file, and what it had to say */
     for (size_t s = 0; s < disk_sectors_of(node); s++)
         if (node->state[s] == SECTOR_LOST && prng_below(&self->prng, 2)) {
             disk_sector_from_device(node, s);
@@ -166,7 +167,7 @@ static void end_life(struct disk *self, bool power_off)
         else
             node_kill(self, node);
     }
-    self->has_fate = self->has_told = false;
+    self->has_fate = self->has_reported = false;
 }
 
 static struct disk *copy(const struct disk *self, const struct disk_hooks *hooks, uint64_t seed,
@@ -174,7 +175,7 @@ static struct disk *copy(const struct disk *self, const struct disk_hooks *hooks
 {
     struct disk *left = disk_new(hooks, seed);
     disk_node_release(&left->nodes[ROOT]);
-    left->room = self->room;
+    left->space = self->space;
     left->order = self->order;
     left->has_fate = self->has_fate;
     left->fate = self->fate;
@@ -240,9 +241,9 @@ static bool begin(struct disk *self, const char *call, const char *name, bool is
 }
 
 /* Whether so many bytes more may be taken. */
-static bool has_room(struct disk *self, uint64_t bytes)
+static bool has_space(struct disk *self, uint64_t bytes)
 {
-    return self->dead || !self->room || !bytes || disk_used(self) + bytes <= self->room;
+    return self->dead || !self->space || !bytes || disk_used(self) + bytes <= self->space;
 }
 
 static struct inode *node_of(struct disk *self, int file)
@@ -262,8 +263,8 @@ static void resize(struct disk *self, struct inode *node, size_t size)
     }
     node->size = size;
     node->size_dirty = true;
-    if (node->room > size)
-        node->room = size;
+    if (node->space > size)
+        node->space = size;
 }
 
 static err fs_open(void *ctx, int dir, const char *path, unsigned flags, unsigned mode,
@@ -286,7 +287,7 @@ static err fs_open(void *ctx, int dir, const char *path, unsigned flags, unsigne
     } else if (name[0]) {
         if (!begin(self, "create", name, false))
             return ERR_IO;
-        if (!has_room(self, 4096))
+        if (!has_space(self, 4096))
             return ERR_DISK_FULL;
         node = disk_node_make(self, false);
         disk_change_add(self, in, name, NULL, node);
@@ -300,7 +301,7 @@ static err fs_open(void *ctx, int dir, const char *path, unsigned flags, unsigne
         if (self->handles[i].used)
             continue;
         self->handles[i] =
-            (struct handle){true, (flags & IO_DSYNC) != 0, node, self->nodes[node].told};
+            (struct handle){true, (flags & IO_DSYNC) != 0, node, self->nodes[node].reported};
         self->nodes[node].handles++;
         *ret_file = i;
         return OK;
@@ -356,8 +357,8 @@ static err hear(struct disk *self, int file)
     struct handle *handle = &self->handles[file];
     if (self->dead || handle->heard == node->failures)
         return OK;
-    handle->heard = node->told = node->failures;
-    self->has_told = true;
+    handle->heard = node->reported = node->failures;
+    self->has_reported = true;
     return ERR_IO;
 }
 
@@ -412,9 +413,9 @@ bool disk_forget(struct disk *self)
     return found != NULL;
 }
 
-bool disk_has_told(const struct disk *self)
+bool disk_has_reported(const struct disk *self)
 {
-    return self->has_told;
+    return self->has_reported;
 }
 
 void disk_set_piece(struct disk *self, uint64_t bytes)
@@ -433,10 +434,10 @@ static err fs_write(void *ctx, int file, struct iovec *iov, size_t count, uint64
     if (!begin(self, "write", "", false))
         return ERR_IO;
     uint64_t end = offset + sum;
-    if (end > node->room && !has_room(self, end - node->room))
+    if (end > node->space && !has_space(self, end - node->space))
         return ERR_DISK_FULL;
-    if (end > node->room)
-        node->room = end;
+    if (end > node->space)
+        node->space = end;
     take_apart(self, node);
     size_t at = offset;
     for (size_t i = 0; i < count; i++) {
@@ -558,10 +559,10 @@ static err fs_allocate(void *ctx, int file, unsigned flags, uint64_t offset, uin
     CHECK(flags == IO_ALLOCATE_GROW && offset + len <= FILE_BYTES_MAX);
     if (!begin(self, "allocate", "", false))
         return ERR_IO;
-    if (offset + len > node->room) {
-        if (!has_room(self, offset + len - node->room))
+    if (offset + len > node->space) {
+        if (!has_space(self, offset + len - node->space))
             return ERR_DISK_FULL;
-        node->room = (size_t)(offset + len);
+        node->space = (size_t)(offset + len);
     }
     if (offset + len > node->size)
         resize(self, node, (size_t)(offset + len));
@@ -580,7 +581,7 @@ static err fs_truncate(void *ctx, int file, uint64_t size_bytes)
 static err fs_stat(void *ctx, int file, struct io_stat *ret_stat)
 {
     const struct inode *node = node_of(ctx, file);
-    *ret_stat = (struct io_stat){node->size, node->room, node->is_directory};
+    *ret_stat = (struct io_stat){node->size, node->space, node->is_directory};
     return OK;
 }
 
@@ -625,11 +626,11 @@ static err fs_range(void *ctx, int file, unsigned flags, uint64_t offset, uint64
     return flags & IO_RANGE_WAIT ? hear(ctx, file) : OK;
 }
 
-static err fs_free_room(void *ctx, int file, uint64_t *ret_bytes)
+static err fs_free_space(void *ctx, int file, uint64_t *ret_bytes)
 {
     struct disk *self = ctx;
-    uint64_t used = self->room ? disk_used(self) : 0;
-    *ret_bytes = self->room ? (self->room > used ? self->room - used : 0) : UINT64_MAX;
+    uint64_t used = self->space ? disk_used(self) : 0;
+    *ret_bytes = self->space ? (self->space > used ? self->space - used : 0) : UINT64_MAX;
     return OK;
 }
 
@@ -669,7 +670,7 @@ struct disk *disk_new(const struct disk_hooks *hooks, uint64_t seed)
                               .unmap = fs_unmap,
                               .lock = fs_lock,
                               .range = fs_range,
-                              .free_room = fs_free_room};
+                              .free_space = fs_free_space};
     return self;
 }
 
@@ -694,9 +695,9 @@ void disk_set_fate(struct disk *self, const struct disk_fate *fate)
     self->fate = *fate;
 }
 
-void disk_set_room(struct disk *self, uint64_t bytes)
+void disk_set_space(struct disk *self, uint64_t bytes)
 {
-    self->room = bytes;
+    self->space = bytes;
 }
 
 uint64_t disk_used(struct disk *self)
@@ -704,7 +705,7 @@ uint64_t disk_used(struct disk *self)
     uint64_t sum = 0;
     disk_collect(self);
     for (unsigned i = 0; i < self->node_count; i++)
-        sum += self->nodes[i].room;
+        sum += self->nodes[i].space;
     return sum;
 }
 

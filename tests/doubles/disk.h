@@ -81,13 +81,13 @@ void disk_set_fate(struct disk *self, const struct disk_fate *fate);
 /* The kernel's write-back of what one file has not synced yet fails, or of a part of it. False:
  * there is no such file. */
 bool disk_forget(struct disk *self);
-/* A call has told of that in this life. */
-bool disk_has_told(const struct disk *self);
+/* A call has reported that in this life. */
+bool disk_has_reported(const struct disk *self);
 /* See io_fs; 0: as usual. */
 void disk_set_piece(struct disk *self, uint64_t bytes);
 
 /* Bytes that files may take in all; 0: no bound. */
-void disk_set_room(struct disk *self, uint64_t bytes);
+void disk_set_space(struct disk *self, uint64_t bytes);
 uint64_t disk_used(struct disk *self);
 /* Sectors that the last end of a life treated each way. */
 struct disk_toll {

@@ -47,11 +47,11 @@ struct inode {
     uint8_t *state;   /* of each sector, */
     uint32_t *order;  /* of its last write; as far as any was ever written */
     size_t sector_cap;
-    size_t size, device_size, room;
+    size_t size, device_size, space;
     size_t high; /* nothing but zeros was ever behind it */
     bool size_dirty;
-    unsigned writes;         /* since the last sync */
-    unsigned failures, told; /* of its write-back; of so many somebody has heard */
+    unsigned writes;             /* since the last sync */
+    unsigned failures, reported; /* of its write-back; of so many somebody has heard */
     struct directory *directory;
 };
 
@@ -67,11 +67,11 @@ struct disk {
     struct prng prng;
     struct handle handles[HANDLES_MAX];
     struct disk *heir; /* of a dead one */
-    uint64_t room;
+    uint64_t space;
     uint32_t order;
     bool dead;
-    bool has_told; /* of a failed write-back, in this life */
-    bool has_fate; /* for the next end */
+    bool has_reported; /* of a failed write-back, in this life */
+    bool has_fate;     /* for the next end */
     struct disk_fate fate;
     struct disk_toll toll;
     unsigned node_count;           /* the nodes behind these were never used, */

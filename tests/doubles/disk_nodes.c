@@ -13,7 +13,7 @@ void *disk_must(void *memory)
     return memory;
 }
 
-/* Room of former files, zeroed again: new pages of the system cost more than files hold. */
+/* Space of former files, zeroed again: new pages of the system cost more than files hold. */
 static uint8_t *pool[POOL_MAX + 1];
 static unsigned pool_count;
 

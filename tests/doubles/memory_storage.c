@@ -50,7 +50,7 @@ static err memory_initial_state(void *ctx, struct raft_hard_state *ret_hard_stat
     return OK;
 }
 
-static err memory_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+static err memory_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t capacity,
                           struct raft_entry *ret_entries, size_t *ret_count)
 {
     const struct raft_memory_storage *self = ctx;
@@ -59,7 +59,7 @@ static err memory_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_byte
     CHECK(lo < hi && hi <= memory_last(ctx) + 1);
     uint64_t bytes = 0;
     size_t count = 0;
-    while (lo + count < hi && count < room) {
+    while (lo + count < hi && count < capacity) {
         const struct raft_entry *entry = &self->entries[lo + count - self->cut_index - 1];
         bytes += raft_entry_bytes(entry);
         if (bytes > max_bytes && count > 0)

@@ -67,10 +67,10 @@ static void memory_begin(struct segment_writer *writer, struct segment_name name
     writer->segment->release_ctx = map;
 }
 
-static void open_next(struct revlog_memory *self, size_t room)
+static void open_next(struct revlog_memory *self, size_t capacity)
 {
     uint64_t first = revlog_written_seq(self->log) + 1;
-    size_t need = SEGMENT_HEADER_BYTES + mvcc_frame_bytes(&self->frame) + room;
+    size_t need = SEGMENT_HEADER_BYTES + mvcc_frame_bytes(&self->frame) + capacity;
     size_t bytes = need > self->segment_bytes ? need : self->segment_bytes;
     memory_begin(&self->writer, (struct segment_name){first, SEGMENT_OPEN, 0}, first - 1, bytes);
     CHECK(segment_writer_frame(&self->writer, &self->frame));
@@ -102,7 +102,7 @@ void revlog_memory_flush(struct revlog_memory *self, const struct mvcc_frame *fr
         if (!segment_writer_record(&self->writer, record)) {
             put_planned(&self->writer);
             bool sealed = revlog_memory_seal(self);
-            CHECK(sealed); /* each segment was made with room for its first record */
+            CHECK(sealed); /* each segment was made with space for its first record */
             open_next(self, bytes);
             CHECK(segment_writer_record(&self->writer, record));
         }

@@ -30,7 +30,7 @@ struct lone_member {
     uint64_t now_ms; /* the core's */
     struct core_inbox inbox;
     struct bounds bounds;
-    struct mvcc_range_room sort_room;
+    struct mvcc_sort_budget sort_budget;
     struct io_workers *workers;
     struct password_pool *passwords;
     struct front *front;
@@ -188,7 +188,7 @@ static void make_front(struct lone_member *self, bool has_lists)
     static const char *const all[] = {"*", NULL};
     static const char *const hosts[] = {"m", NULL}, *const origins[] = {"http://o", NULL};
     bounds_init(&self->bounds, 1, 0); /* the smallest */
-    mvcc_range_room_init(&self->sort_room, self->bounds.sort_bytes);
+    mvcc_sort_budget_init(&self->sort_budget, self->bounds.sort_bytes);
     mailbox_init(&self->inbox.batches, NULL, NULL);
     mailbox_init(&self->inbox.replies_back, NULL, NULL);
     CHECK(err_ok(io_workers_new(1, &self->workers)));
@@ -201,7 +201,7 @@ static void make_front(struct lone_member *self, bool has_lists)
                                         .core = &self->inbox,
                                         .ids = &self->ids,
                                         .bounds = &self->bounds,
-                                        .sort_room = &self->sort_room,
+                                        .sort_budget = &self->sort_budget,
                                         .cluster_id = 1,
                                         .member_id = self->members->members[0].id,
                                         .max_request_bytes = 16 << 10,
@@ -300,7 +300,7 @@ void lone_member_free(struct lone_member *self)
     const struct admission *credit = &self->front->admission;
     CHECK(credit->request_count == 0 && credit->request_bytes == 0);
     CHECK(credit->waiting_bytes == 0 && credit->resting_bytes == 0);
-    CHECK(self->sort_room.small.used_bytes == 0 && self->sort_room.large.used_bytes == 0);
+    CHECK(self->sort_budget.small.used_bytes == 0 && self->sort_budget.large.used_bytes == 0);
     CHECK(self->front->remembering_walks == 0);
     CHECK(front_conn_count(self->front) == 0);
     io_workers_free(self->workers);

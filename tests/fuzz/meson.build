@@ -16,7 +16,7 @@ fuzz_targets += {'discovery_srv': [files('discovery_srv.c'), [discovery_dep]]}
 foreach name : ['flags', 'yaml', 'cluster_list']
   fuzz_targets += {'server_' + name: [files('server_' + name + '.c'), [server_dep]]}
 endforeach
-fuzz_targets += {'doctor_charts': [files('doctor_charts.c'), [doctor_dep], 5000]}
+fuzz_targets += {'doctor_reports': [files('doctor_reports.c'), [doctor_dep], 5000]}
 fuzz_targets += {'datadir_mark': [files('datadir_mark.c'), [datadir_dep]]}
 foreach name : ['append', 'message', 'post', 'answers', 'claim', 'snapshot']
   fuzz_targets += {'peer_' + name: [files('peer_' + name + '.c'), [peer_dep]]}

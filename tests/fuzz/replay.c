@@ -104,7 +104,7 @@ static void insert(size_t at, const uint8_t *data, size_t n)
 
 static void edit(struct prng *prng)
 {
-    static const uint8_t telling[] = {0, 1, 0x7f, 0x80, 0xff, 0x0a, 0x0d, ' ', '"', '{', '/'};
+    static const uint8_t reporting[] = {0, 1, 0x7f, 0x80, 0xff, 0x0a, 0x0d, ' ', '"', '{', '/'};
     size_t at = input_len ? prng_below(prng, input_len) : 0;
     size_t rest = input_len - at;
     uint8_t chunk[64];
@@ -116,7 +116,7 @@ static void edit(struct prng *prng)
         break;
     case 1:
         if (rest)
-            input[at] = telling[prng_below(prng, sizeof(telling))];
+            input[at] = reporting[prng_below(prng, sizeof(reporting))];
         break;
     case 2:
         if (rest)

@@ -20,7 +20,7 @@ static unsigned fuzz_sources;
 
 static err fuzz_produce(void *ctx, struct rpc_slice *slice)
 {
-    while (fuzz_shown < fuzz_len && rpc_slice_room(slice) > 0) {
+    while (fuzz_shown < fuzz_len && rpc_slice_capacity(slice) > 0) {
         size_t n = fuzz_len - fuzz_shown < 700 ? fuzz_len - fuzz_shown : 700;
         size_t took = rpc_slice_put(slice, bytes_of(fuzz_page, n));
         fuzz_shown += took;

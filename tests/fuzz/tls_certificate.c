@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void judge(STACK_OF(X509) * shown, const char *host)
+static void check(STACK_OF(X509) * shown, const char *host)
 {
     static const char *const names[] = {"m", NULL}, *const hosts[] = {"::1", "b.a.test", NULL};
     static const struct tls_settings settings = {.allowed_names = names, .allowed_hosts = hosts};
@@ -42,7 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (sk_X509_num(contents.certs) <= 0)
         return 0;
-    judge(contents.certs, NULL);
-    judge(contents.certs, "b.a.test");
+    check(contents.certs, NULL);
+    check(contents.certs, "b.a.test");
     return 0;
 }

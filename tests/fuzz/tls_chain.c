@@ -205,7 +205,7 @@ static bool leads_to_trust(struct draft *from, struct draft *drafts, size_t coun
     return false;
 }
 
-static void judge(struct draft *drafts, size_t count, const char *host)
+static void check(struct draft *drafts, size_t count, const char *host)
 {
     static const struct tls_settings settings;
     AUTO(tls_contents_done) struct tls_contents shown = {.certs = sk_X509_new_null()};
@@ -252,7 +252,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         else if (count)
             amend(&drafts[count - 1], kind, step);
     }
-    judge(drafts, count, host);
+    check(drafts, count, host);
     arena_done(&arena);
     return 0;
 }

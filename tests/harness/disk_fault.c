@@ -87,7 +87,7 @@ const char fault_calls[] =
 enum how { FAILS = 1, IS_SLOW, KILLS_BEFORE, KILLS_BEHIND, IS_FORGOTTEN, IS_UNREADABLE };
 
 struct forgotten {
-    _Atomic uint32_t on, told;
+    _Atomic uint32_t on, reported;
     uint64_t device, inode, from, to;
 };
 
@@ -364,15 +364,15 @@ static void forget(int fd, uint64_t from, uint64_t to)
     f->inode = at.st_ino;
     f->from = from;
     f->to = to;
-    atomic_store(&f->told, 0);
+    atomic_store(&f->reported, 0);
     atomic_store(&f->on, 1);
 }
 
-/* Who asks first is told, and nobody else. */
-static int tells(int fd)
+/* Who asks first is reported, and nobody else. */
+static int reports(int fd)
 {
     if (!orders || !is_forgotten(fd, &orders->forgotten) ||
-        atomic_exchange(&orders->forgotten.told, 1))
+        atomic_exchange(&orders->forgotten.reported, 1))
         return 0;
     errno = EIO;
     return 1;
@@ -406,7 +406,7 @@ int fdatasync(int fd)
     if (meet(fd, CALL_SYNC))
         return -1;
     int r = STRIKE(fdatasync, fd, -1, NEXT(fdatasync)(fd));
-    return tells(fd) ? -1 : r;
+    return reports(fd) ? -1 : r;
 }
 
 int fsync(int fd)
@@ -414,14 +414,14 @@ int fsync(int fd)
     if (meet(fd, CALL_SYNC))
         return -1;
     int r = STRIKE(fsync, fd, -1, NEXT(fsync)(fd));
-    return tells(fd) ? -1 : r;
+    return reports(fd) ? -1 : r;
 }
 
 int sync_file_range(int fd, off64_t offset, off64_t len, unsigned flags)
 {
     int r = STRIKE(sync_file_range, fd, -1, NEXT(sync_file_range)(fd, offset, len, flags));
     bool waits = flags & (SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER);
-    return waits && tells(fd) ? -1 : r;
+    return waits && reports(fd) ? -1 : r;
 }
 
 int fallocate64(int fd, int mode, off64_t offset, off64_t len)
@@ -459,10 +459,10 @@ ssize_t pread64(int fd, void *to, size_t len, off64_t offset)
 }
 
 /* A fortified build calls this where it knows the size of the buffer. */
-ssize_t __pread64_chk(int fd, void *to, size_t len, off64_t offset, size_t room);
-ssize_t __pread64_chk(int fd, void *to, size_t len, off64_t offset, size_t room)
+ssize_t __pread64_chk(int fd, void *to, size_t len, off64_t offset, size_t capacity);
+ssize_t __pread64_chk(int fd, void *to, size_t len, off64_t offset, size_t capacity)
 {
-    if (len > room)
+    if (len > capacity)
         abort();
     return read_at(fd, to, len, offset);
 }

@@ -44,7 +44,7 @@ struct project {
     bool learner, promotes, replaces, same_url;
     enum learner_role role;
     bool asked;      /* this step's change may come true */
-    bool judged;     /* that it came true was looked at */
+    bool checked;    /* that it came true was looked at */
     uint64_t floor;  /* what whom it was first asked of had applied */
     uint64_t serial; /* of the question under way; 0: none */
     unsigned asks;
@@ -255,7 +255,7 @@ void changes_unanswered(struct sim *sim, uint64_t serial)
 static void to_step(struct project *project, enum project_step step)
 {
     project->step = step;
-    project->asked = project->judged = false;
+    project->asked = project->checked = false;
     project->serial = 0;
     project->asks = 0;
 }
@@ -530,10 +530,10 @@ void changes_look(struct sim *sim, const struct quorum *quorum)
     learners_look(sim);
     for (unsigned i = 0; self && i < PROJECTS_MAX; i++) {
         struct project *project = &self->projects[i];
-        if (project->step != STEP_PROMOTE || project->judged || !project->asked ||
+        if (project->step != STEP_PROMOTE || project->checked || !project->asked ||
             !roster_has(roster(self), project->id) || roster_is_learner(roster(self), project->id))
             continue;
-        project->judged = true;
+        project->checked = true;
         uint64_t has = quorum_acknowledged(quorum, project->id);
         if (has * 100 < project->floor * READY_PERCENT)
             sim_fail(sim, "m%u is promoted with %llu entries of at least %llu", project->at,

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 
-/* An election and a lease of the greatest length, with some room. */
+/* An election and a lease of the greatest length, with some space. */
 #define LEASE_END_US (20 * SECOND)
 
 int64_t lease_any(struct clients *self)

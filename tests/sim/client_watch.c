@@ -2,7 +2,7 @@
  *
  * What must hold (as etcd's own robustness tests name it):
  *   ordered        revisions never fall along a watch, however often it was resumed
- *   unique         no event is told twice
+ *   unique         no event is sent twice
  *   reliable       none is left out
  *   atomic         all events of a revision come in one delivery
  *   resumable      a watch that begins at a revision is told all from there on
@@ -11,7 +11,7 @@
  *   filter         nothing comes that was filtered out, or lies outside the range
  *   create         a watch is refused, or ends as compacted, only where it must
  * All of it is one comparison: between the first revision that a client has not seen and the last
- * one of a delivery, what was told is what the model says. */
+ * one of a delivery, what was sent is what the model says. */
 #include "client_internal.h"
 
 #include "base/check.h"
@@ -25,7 +25,7 @@ static struct watcher_run *run_of(void *owner)
     return owner;
 }
 
-/* ---- what is told -----------------------------------------------------------------------------
+/* ---- what is sent -----------------------------------------------------------------------------
  */
 
 static void watch_fail(const struct watcher_run *run, const char *what, int64_t revision)
@@ -97,7 +97,7 @@ static void check_delivery(struct watcher_run *run, const struct watch_delivery 
     struct model_change *changes;
     int64_t last = view->revision;
     size_t count = model_changes(sim->model, run->from, run->to, run->next, last, &changes);
-    size_t told = 0, bytes = 0;
+    size_t sent = 0, bytes = 0;
     int64_t revision = 0;
     for (bool found = true; found;) {
         struct watch_event event;
@@ -112,16 +112,16 @@ static void check_delivery(struct watcher_run *run, const struct watch_delivery 
         revision = event.revision;
         check_event(run, &event, changes, count, reader.floor);
         bytes += watch_event_size(&event, event.kv.len, event.before.len);
-        told++;
+        sent++;
     }
     size_t must = 0;
     for (size_t i = 0; i < count; i++)
         must += changes[i].revision <= revision && !is_filtered(run, &changes[i]);
-    if (told != must || told != delivery->count || bytes != delivery->bytes)
+    if (sent != must || sent != delivery->count || bytes != delivery->bytes)
         sim_fail(sim, "m%u, watch %u from %lld to %lld: %zu events, must be %zu", run->member,
-                 run->number, (long long)run->next, (long long)revision, told, must);
+                 run->number, (long long)run->next, (long long)revision, sent, must);
     free(changes);
-    sim->counts->watch_events += told;
+    sim->counts->watch_events += sent;
     run->next = revision + 1;
 }
 

@@ -28,9 +28,9 @@ struct seen {
     uint64_t life;
     uint64_t leader_term, heard_ms;
     bool leader_refused;
-    uint64_t granted_term; /* the highest for which it got a pre-vote */
-    uint64_t told_term;    /* the highest in which it was told to lead */
-    uint64_t asked_ms;     /* to lead */
+    uint64_t granted_term;  /* the highest for which it got a pre-vote */
+    uint64_t reported_term; /* the highest in which it was told to lead */
+    uint64_t asked_ms;      /* to lead */
     uint64_t probed_ms[SIM_MEMBERS_MAX];
 };
 
@@ -106,8 +106,8 @@ void failover_stepped(struct node *member, const struct raft_message *message)
     if (message->type == RAFT_MSG_PRE_VOTE_RESP && !message->reject &&
         message->term > seen->granted_term)
         seen->granted_term = message->term;
-    if (message->type == RAFT_MSG_TIMEOUT_NOW && message->term > seen->told_term)
-        seen->told_term = message->term;
+    if (message->type == RAFT_MSG_TIMEOUT_NOW && message->term > seen->reported_term)
+        seen->reported_term = message->term;
 }
 
 /* ---- what members may ask -------------------------------------------------------------------- */
@@ -128,7 +128,7 @@ static void check_vote_request(struct node *member, const struct raft_message *r
 {
     const struct seen *seen = seen_by(member);
     if (request->context.len) {
-        if (seen->told_term + 1 < request->term)
+        if (seen->reported_term + 1 < request->term)
             sim_fail(member->sim, "m%u claims a handover that no leader has begun", member->at);
     } else if (!member->flags.pre_vote) {
         check_patience(member, request);

@@ -88,7 +88,7 @@ static void record_loss(void *ctx)
     member->sim->counts->losses_proved++;
 }
 
-void histories_judged(struct node *member, const struct node *peer, enum replica_verdict verdict)
+void histories_checked(struct node *member, const struct node *peer, enum replica_verdict verdict)
 {
     struct sim *sim = member->sim;
     struct host *host = host_of(member);

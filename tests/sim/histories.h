@@ -13,5 +13,5 @@ err histories_open(struct node *member, struct startup_config *startup, const ch
 /* Whether the operator has given cause to refuse its start. */
 bool histories_excuse(const struct node *member);
 /* What the server does after a verdict. The member may be down afterwards. */
-void histories_judged(struct node *member, const struct node *peer, enum replica_verdict verdict);
+void histories_checked(struct node *member, const struct node *peer, enum replica_verdict verdict);
 void histories_check_last(struct sim *sim);

@@ -29,7 +29,7 @@
 
 enum loss { LOSS_DISK, LOSS_LOG, LOSS_LOG_BIT, LOSS_STORE_BIT, LOSS_SCRUBBED, LOSS_COUNT };
 enum lie { LIE_NONE, LIE_ELSEWHERE, LIE_UNCERTIFIED, LIE_CONNECTED, LIE_REMOVED, LIE_COUNT };
-enum call_step { CALL_NONE, CALL_BARRIER, CALL_CONFIRMED, CALL_JUDGED, CALL_ANSWERED };
+enum call_step { CALL_NONE, CALL_BARRIER, CALL_CONFIRMED, CALL_CHECKED, CALL_ANSWERED };
 
 /* A claim at the member that was asked. */
 struct call {
@@ -123,7 +123,7 @@ static void call_begin(struct call *call, struct node *to, const struct node *ab
     member_serve_claim(to, call->serial, NULL);
 }
 
-/* By what the asked member knows when it judges. */
+/* By what the asked member knows when it checks. */
 static const char *wrong_with(const struct call *call, const struct replica_view *view)
 {
     struct sim *sim = call->to->sim;
@@ -153,7 +153,7 @@ static void call_run(struct call *call)
     } else if (call->step == CALL_CONFIRMED && member_runs(to)) {
         call->wrong = wrong_with(call, member_view_enter(to));
         member_view_leave(to);
-        call->step = CALL_JUDGED;
+        call->step = CALL_CHECKED;
         member_serve_claim(to, call->serial, &call->claim);
     }
 }
@@ -162,7 +162,7 @@ static void call_replied(struct call *call, uint64_t serial, err error)
 {
     if (call->serial != serial || call->step == CALL_NONE)
         return;
-    if (call->step == CALL_JUDGED && err_ok(error) && call->wrong)
+    if (call->step == CALL_CHECKED && err_ok(error) && call->wrong)
         sim_fail(call->to->sim, "m%u accepts a claim that %s", call->to->at, call->wrong);
     call->step = call->step == CALL_BARRIER && err_ok(error) ? CALL_CONFIRMED : CALL_ANSWERED;
     call->error = error;

@@ -34,6 +34,6 @@ uint64_t losses_replaced_id(const struct node *member);
 /* After each pass. Also in other profiles. */
 void losses_look(struct node *member);
 
-/* In member_ask.c: a claim's barrier, or with `claim` its judgement. losses_replied answers. */
+/* In member_ask.c: a claim's barrier, or with `claim` its decision. losses_replied answers. */
 void member_serve_claim(struct node *self, uint64_t serial, const struct replace_claim *claim);
 void losses_replied(struct sim *sim, uint64_t serial, err error);

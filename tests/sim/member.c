@@ -145,17 +145,17 @@ static void boot_refused(struct node *self, struct life *life, err e, const char
                                  (self->same_url && err_is(e, ERR_EXISTS))));
     bool is_due = histories_excuse(self) || (sim->restores && restores_refused(sim, self, e));
     bool excused = asks || is_due || self->suspect || self->error_hit ||
-                   disk_has_told(self->disk) || (self->full && err_is(e, ERR_DISK_FULL));
+                   disk_has_reported(self->disk) || (self->full && err_is(e, ERR_DISK_FULL));
     sim->counts->joins_refused += asks;
     if (!excused)
         sim_fail(sim, "m%u does not start: %s (%s)", self->at, reason, err_name(e));
-    bool told = disk_has_told(self->disk);
+    bool reported = disk_has_reported(self->disk);
     struct disk *left = disk_end_life(self->disk, false);
     take_down(life, member_ms(self), false);
     disk_free(self->disk);
     self->disk = left;
     self->life = NULL;
-    if (self->suspect && !asks && !self->error_hit && !told &&
+    if (self->suspect && !asks && !self->error_hit && !reported &&
         !(self->full && err_is(e, ERR_DISK_FULL)))
         gone(self);
     else
@@ -447,7 +447,7 @@ static void note_durable(struct node *self)
 }
 
 /* Who was removed stops soon: where it was one of two the other one could not elect itself if it
- * forgot that. What waits for room on a full disk is not there yet. */
+ * forgot that. What waits for space on a full disk is not there yet. */
 static void check_change_durable(struct node *self)
 {
     bool rests = !self->log_flies && !wal_log_activity(self->life->boot.log).waiting;

@@ -15,11 +15,11 @@
 static void storage_fatal(void *ctx, const char *what, const char *file, err e)
 {
     struct node *self = ctx;
-    if (!self->error_hit && !self->suspect && !disk_has_told(self->disk))
+    if (!self->error_hit && !self->suspect && !disk_has_reported(self->disk))
         sim_fail(self->sim, "m%u ends itself: %s %s: %s, but no call was made to fail", self->at,
                  what, file ? file : "", err_text(e));
     sim_say(self->sim, "m%u ends itself: %s: %s", self->at, what, err_text(e));
-    if (disk_has_told(self->disk))
+    if (disk_has_reported(self->disk))
         self->sim->disk_ended_us = self->sim->now_us;
     member_leave(self, LEAVE_FATAL);
 }

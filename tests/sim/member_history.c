@@ -31,19 +31,19 @@ void member_store_history(struct node *self)
         life->history_version = version;
 }
 
-struct history member_told_history(const struct node *self)
+struct history member_reported_history(const struct node *self)
 {
     return knows_no_histories(self) ? (struct history){0} : *replica_history(self->life->replica);
 }
 
-static void judged(struct node *self, const struct node *peer, enum replica_verdict verdict)
+static void checked(struct node *self, const struct node *peer, enum replica_verdict verdict)
 {
     if (self->sim->rollbacks)
-        rollbacks_judged(self, peer, verdict);
+        rollbacks_checked(self, peer, verdict);
     else if (self->sim->strays)
-        strays_judged(self, peer, verdict);
+        strays_checked(self, peer, verdict);
     else
-        histories_judged(self, peer, verdict);
+        histories_checked(self, peer, verdict);
 }
 
 bool member_hear_history(struct node *self, const struct node *peer, const struct history *theirs)
@@ -55,7 +55,7 @@ bool member_hear_history(struct node *self, const struct node *peer, const struc
     if (verdict == VERDICT_NONE)
         return true;
     if (sim_swaps_disks(sim)) {
-        judged(self, peer, verdict);
+        checked(self, peer, verdict);
     } else if (!network_refuses(self, peer->life->boot.origin)) {
         char a[HISTORY_TEXT_BYTES], b[HISTORY_TEXT_BYTES];
         sim_fail(sim, "m%u with %s has verdict %d on m%u with %s", self->at,
@@ -72,8 +72,8 @@ void members_compare_histories(struct node *caller, struct node *called)
         caller->life->shuns[called->at] = called->life->shuns[caller->at] = true;
         return;
     }
-    const struct history asked = member_told_history(caller),
-                         answered = member_told_history(called);
+    const struct history asked = member_reported_history(caller),
+                         answered = member_reported_history(called);
     (void)member_hear_history(called, caller, &asked);
     if (called->state == MEMBER_UP)
         (void)member_hear_history(caller, called, &answered);
@@ -85,7 +85,7 @@ void member_step(struct node *self, const struct raft_message *message)
 {
     enum replica_verdict verdict = replica_step(self->life->replica, message, member_ms(self));
     if (verdict != VERDICT_NONE && sim_swaps_disks(self->sim))
-        judged(self, network_member(self->sim, message->from), verdict);
+        checked(self, network_member(self->sim, message->from), verdict);
     else if (verdict != VERDICT_NONE && !self->suspect)
         sim_fail(self->sim, "m%u takes its directory for an older copy", self->at);
     if (self->state == MEMBER_UP && verdict != VERDICT_OTHER_HISTORY)

@@ -44,7 +44,7 @@ struct life {
     uint64_t pass_ms;                      /* the clock of a pass that is paused; 0: none is */
     uint64_t leave_at_us;                  /* it was removed; 0: it was not */
     uint64_t history_version;              /* that is stored */
-    uint64_t heard_lives[SIM_MEMBERS_MAX]; /* in which the others have told their histories, */
+    uint64_t heard_lives[SIM_MEMBERS_MAX]; /* in which the others have reported their histories, */
     bool shuns[SIM_MEMBERS_MAX];           /* and whether those differ */
     jmp_buf leave;
     bool inside; /* in production code, from where `leave` leads out */
@@ -74,7 +74,7 @@ struct disk *member_disk_copy(struct node *self);
 struct disk *member_swap_disk(struct node *self, struct disk *disk);
 /* member_history.c. The members are up, and may be down after they have heard a history. */
 void member_store_history(struct node *self);
-struct history member_told_history(const struct node *self);
+struct history member_reported_history(const struct node *self);
 /* False if the peer is refused. */
 bool member_hear_history(struct node *self, const struct node *peer, const struct history *theirs);
 void members_compare_histories(struct node *caller, struct node *called);

@@ -11,10 +11,10 @@
 #include <stdlib.h>
 
 /* As in the server: where it was the first to know, and where it was told. */
-#define LEAVE_US      (300 * SECOND)
-#define LEAVE_TOLD_US (200 * MS)
-#define LEAVE_LATE_US (200 * MS)
-#define RESTARTS_MAX  2
+#define LEAVE_US          (300 * SECOND)
+#define LEAVE_REPORTED_US (200 * MS)
+#define LEAVE_LATE_US     (200 * MS)
+#define RESTARTS_MAX      2
 
 void member_renew(struct node *self, bool same_url)
 {
@@ -160,15 +160,15 @@ static void leave(struct node *self, uint64_t after_us)
         life->leave_at_us = at_us;
 }
 
-void member_told_removed(struct node *self)
+void member_learn_removal(struct node *self)
 {
     if (self->state != MEMBER_UP)
         return;
     if (sim_has_oracle(self->sim) &&
         !roster_was_removed(oracle_roster(self->sim->oracle), self->id))
         sim_fail(self->sim, "m%u is told that it was removed, and was not", self->at);
-    replica_told_removed(self->life->replica, member_ms(self));
-    leave(self, LEAVE_TOLD_US);
+    replica_learn_removal(self->life->replica, member_ms(self));
+    leave(self, LEAVE_REPORTED_US);
 }
 
 void member_look_removed(struct node *self)

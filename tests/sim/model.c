@@ -345,7 +345,7 @@ static void apply_alarm(struct model *self, const Etcdserverpb__AlarmRequest *re
     *place = raise ? request->memberid : *place == request->memberid ? 0 : *place;
 }
 
-/* While a member has no room only deletions and compactions go on. */
+/* While a member has no space only deletions and compactions go on. */
 static bool is_refused(const struct model *self, const Etcdserverpb__InternalRaftRequest *request)
 {
     return model_alarm(self) && (request->put || request->txn || request->lease_grant);
@@ -360,7 +360,7 @@ static bool misses_lease(struct model *self, const Etcdserverpb__InternalRaftReq
 static bool apply_request(struct model *self, const Etcdserverpb__InternalRaftRequest *request,
                           struct model_result *result)
 {
-    err denied = model_auth_judge(self->sim->auth, request);
+    err denied = model_auth_check(self->sim->auth, request);
     if (is_refused(self, request)) {
         result->code = ERR_NO_SPACE.code;
     } else if (denied.code) {

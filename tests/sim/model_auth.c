@@ -44,7 +44,7 @@ const struct model_users *model_auth_now(const struct model_auth *self)
     return &self->history[self->count - 1];
 }
 
-/* ── Judging ────────────────────────────────────────────────────────────────────────────────── */
+/* ── Checking ────────────────────────────────────────────────────────────────────────────────── */
 
 /* Whether the user has all of `wanted` for each key of [from, to). */
 static bool may(const struct model_users *state, unsigned user, unsigned wanted, unsigned from,
@@ -62,12 +62,12 @@ static bool may(const struct model_users *state, unsigned user, unsigned wanted,
     return true;
 }
 
-struct judging {
+struct checking {
     const struct model_auth *model;
     const Etcdserverpb__RequestHeader *header;
 };
 
-static err judge_keys(const struct judging *self, unsigned wanted, unsigned from, unsigned to)
+static err check_keys(const struct checking *self, unsigned wanted, unsigned from, unsigned to)
 {
     const struct model_users *state = model_auth_now(self->model);
     if (self->header->auth_revision == 0)
@@ -78,12 +78,12 @@ static err judge_keys(const struct judging *self, unsigned wanted, unsigned from
                                                                            : ERR_PERMISSION_DENIED;
 }
 
-static err judge_key(const struct judging *self, unsigned wanted, ProtobufCBinaryData key)
+static err check_key(const struct checking *self, unsigned wanted, ProtobufCBinaryData key)
 {
-    return judge_keys(self, wanted, key_of(key), key_of(key) + 1);
+    return check_keys(self, wanted, key_of(key), key_of(key) + 1);
 }
 
-static err judge_root(const struct model_users *state, const char *name)
+static err check_root(const struct model_users *state, const char *name)
 {
     if (!*name)
         return ERR_USER_EMPTY;
@@ -92,60 +92,60 @@ static err judge_root(const struct model_users *state, const char *name)
     return state->users[number_of(name)].holds[0] ? OK : ERR_PERMISSION_DENIED;
 }
 
-static err judge_lease(const struct judging *self, int64_t lease)
+static err check_lease(const struct checking *self, int64_t lease)
 {
     const struct model *keys = self->model->sim->model;
-    if (!lease || err_ok(judge_root(model_auth_now(self->model), self->header->username)))
+    if (!lease || err_ok(check_root(model_auth_now(self->model), self->header->username)))
         return OK;
     for (unsigned key = 0; key < SIM_KEYS; key++)
         if (model_get(keys, key, model_revision(keys)).lease == lease)
-            TRY(judge_keys(self, WRITE, key, key + 1));
+            TRY(check_keys(self, WRITE, key, key + 1));
     return OK;
 }
 
-static err judge_put(const struct judging *self, const Etcdserverpb__PutRequest *put)
+static err check_put(const struct checking *self, const Etcdserverpb__PutRequest *put)
 {
-    TRY(judge_key(self, put->prev_kv ? READ | WRITE : WRITE, put->key));
-    return judge_lease(self, put->lease);
+    TRY(check_key(self, put->prev_kv ? READ | WRITE : WRITE, put->key));
+    return check_lease(self, put->lease);
 }
 
-static err judge_delete(const struct judging *self, const Etcdserverpb__DeleteRangeRequest *del)
+static err check_delete(const struct checking *self, const Etcdserverpb__DeleteRangeRequest *del)
 {
     if (del->range_end.len == 0)
-        return judge_key(self, WRITE, del->key);
-    return judge_keys(self, WRITE, key_of(del->key), key_of(del->range_end));
+        return check_key(self, WRITE, del->key);
+    return check_keys(self, WRITE, key_of(del->key), key_of(del->range_end));
 }
 
-static err judge_ops(const struct judging *self, Etcdserverpb__RequestOp *const *ops, size_t count)
+static err check_ops(const struct checking *self, Etcdserverpb__RequestOp *const *ops, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
-            TRY(judge_put(self, ops[i]->request_put));
+            TRY(check_put(self, ops[i]->request_put));
         else if (ops[i]->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE)
-            TRY(judge_key(self, READ, ops[i]->request_range->key));
+            TRY(check_key(self, READ, ops[i]->request_range->key));
         else
-            TRY(judge_delete(self, ops[i]->request_delete_range));
+            TRY(check_delete(self, ops[i]->request_delete_range));
     }
     return OK;
 }
 
-err model_auth_judge(const struct model_auth *self,
+err model_auth_check(const struct model_auth *self,
                      const Etcdserverpb__InternalRaftRequest *request)
 {
-    const struct judging judging = {self, request->header};
+    const struct checking checking = {self, request->header};
     if (!model_auth_now(self)->enabled)
         return OK;
     if (request->put)
-        return judge_put(&judging, request->put);
+        return check_put(&checking, request->put);
     if (request->delete_range)
-        return judge_delete(&judging, request->delete_range);
+        return check_delete(&checking, request->delete_range);
     if (request->lease_revoke)
-        return judge_lease(&judging, request->lease_revoke->id);
+        return check_lease(&checking, request->lease_revoke->id);
     if (!request->txn)
         return OK;
-    TRY(judge_key(&judging, READ, request->txn->compare[0]->key));
-    TRY(judge_ops(&judging, request->txn->success, request->txn->n_success));
-    return judge_ops(&judging, request->txn->failure, request->txn->n_failure);
+    TRY(check_key(&checking, READ, request->txn->compare[0]->key));
+    TRY(check_ops(&checking, request->txn->success, request->txn->n_success));
+    return check_ops(&checking, request->txn->failure, request->txn->n_failure);
 }
 
 /* ── Changing ───────────────────────────────────────────────────────────────────────────────────
@@ -266,7 +266,7 @@ err model_auth_apply(struct model_auth *self, uint64_t index,
     next.revision++;
     err e = change(&next, request);
     if (now->enabled && !err_is(e, ERR_UNKNOWN_METHOD))
-        TRY(judge_root(now, request->header->username));
+        TRY(check_root(now, request->header->username));
     TRY(e);
     remember(self, &next);
     self->sim->counts->auth_changes++;

@@ -1,8 +1,8 @@
 /* The model's users, roles and tokens, as plain tables, after each committed entry.
  *
  *  1. A write is refused exactly if the entries before it deny it to its author.
- *  2. A member judges a read by exactly the entries that its view has applied. So no request is
- *     judged by permissions that are not committed, and no two members differ at one index.
+ *  2. A member checks a read by exactly the entries that its view has applied. So no request is
+ *     checked by permissions that are not committed, and no two members differ at one index.
  *  3. A member accepts no token whose user has been deleted or given a new password since, and
  *     none from before authentication was last disabled. */
 #pragma once
@@ -38,7 +38,7 @@ struct model_auth *model_auth_new(struct sim *sim);
 void model_auth_free(struct model_auth *self);
 const struct model_users *model_auth_now(const struct model_auth *self);
 /* What the next entry is refused with, if it is a write of keys or the end of a lease. */
-err model_auth_judge(const struct model_auth *self,
+err model_auth_check(const struct model_auth *self,
                      const Etcdserverpb__InternalRaftRequest *request);
 /* Applies the next entry. ERR_UNKNOWN_METHOD: it is no request of the Auth service. */
 err model_auth_apply(struct model_auth *self, uint64_t index,

@@ -216,7 +216,7 @@ static void hit_rot(struct sim *sim)
 static void hit_full(struct sim *sim)
 {
     struct node *member = any_member(sim);
-    disk_set_room(member->disk, disk_used(member->disk) + hit_below(sim, 20000));
+    disk_set_space(member->disk, disk_used(member->disk) + hit_below(sim, 20000));
     member->full = true;
     member->full_until_us = sim->now_us + hit_around(sim, 4 * SECOND);
     sim->counts->disk_full++;
@@ -226,7 +226,7 @@ static void hit_full(struct sim *sim)
 
 static void heal_full(struct node *member)
 {
-    disk_set_room(member->disk, 0);
+    disk_set_space(member->disk, 0);
     member->full = false;
 }
 

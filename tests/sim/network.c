@@ -180,7 +180,7 @@ static bool accepts(struct node *to, const struct packet *packet)
     bool removed = membership_was_removed(view->members, packet->from_id);
     member_view_leave(to);
     if (removed && from->id == packet->from_id && !sim->cut[packet->to][packet->from])
-        member_told_removed(from);
+        member_learn_removal(from);
     return !removed;
 }
 
@@ -216,7 +216,7 @@ static bool dials(struct node *from, struct node *to, bool up)
     bool removed = membership_was_removed(view->members, from->id);
     member_view_leave(to);
     if (removed)
-        member_told_removed(from);
+        member_learn_removal(from);
     return !removed;
 }
 

@@ -58,7 +58,7 @@ void nemesis_flags(struct sim *sim, struct sim_flags *ret_flags)
         ret_flags->checkpoint_bytes = 8192;
     }
     if (sim->plan.profile == PROFILE_churn || sim->plan.profile == PROFILE_leases) {
-        /* Who writes much fills thousands of them, for which the simulated disk has no room. */
+        /* Who writes much fills thousands of them, for which the simulated disk has no space. */
         bool much = sim->plan.think_us < 50 * MS || sim->plan.value_bytes_max > 1000;
         ret_flags->store_segment_bytes = much ? 262144 : 16384;
         ret_flags->checkpoint_bytes = sim->plan.checkpoint_permille ? 1024 : 8192;

@@ -128,7 +128,7 @@ static bool take_step(struct sim *sim, struct promotion *self)
         if (!has_applied(self->promoted, self->index) ||
             !learners_has_reported(member_replica(self->leader), self->promoted->id))
             return false;
-        cut_off(sim, self->reverted); /* a leader judges a promotion only if it has applied all */
+        cut_off(sim, self->reverted); /* a leader checks a promotion only if it has applied all */
         return true;
     case STEP_PROMOTE:
         if (has_applied(self->leader, member_status(self->leader).last_index))

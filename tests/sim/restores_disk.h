@@ -15,5 +15,5 @@ enum restore_tool {
  */
 bool restores_save(struct node *member, struct buf *ret_file);
 /* Replaces all that the disk holds; with keeps_log all but the log, like a restore that was not
- * told of --wal-dir. */
+ * notified of --wal-dir. */
 void restores_write(struct node *member, enum restore_tool tool, struct bytes file, bool keeps_log);

@@ -277,7 +277,7 @@ static void record_rollback(void *member)
     host_of(member)->knows = true;
 }
 
-void rollbacks_judged(struct node *member, const struct node *peer, enum replica_verdict verdict)
+void rollbacks_checked(struct node *member, const struct node *peer, enum replica_verdict verdict)
 {
     struct sim *sim = member->sim;
     struct rollbacks *self = sim->rollbacks;

@@ -13,6 +13,6 @@ bool rollbacks_take_copy(struct node *member);
 /* To that copy. is_announced: with the mark of a rollback. */
 void rollbacks_revert(struct node *member, bool is_announced);
 /* What the server does after a verdict. The member may be down afterwards. */
-void rollbacks_judged(struct node *member, const struct node *peer, enum replica_verdict verdict);
+void rollbacks_checked(struct node *member, const struct node *peer, enum replica_verdict verdict);
 void rollbacks_sent(const struct node *member, const struct raft_message *message);
 void rollbacks_check_last(struct sim *sim);

@@ -17,7 +17,7 @@
  *               those of one member are slow; a connection is refused, also by a member that runs
  *   passes      end early, after any number of steps; are stopped after they have read the clock;
  *               idle work goes in small slices that take long
- *   disk        see disk.h; a write or sync fails; write-back fails between two syncs; no room;
+ *   disk        see disk.h; a write or sync fails; write-back fails between two syncs; no space;
  *               slow; one sync stalls for longer than an election; a bit flips or a sector lands
  *               in the wrong place at rest, on fewer than half of the members, and not in the
  *               newest segment of the write-ahead log: behind its last mark rot and a torn write
@@ -273,7 +273,7 @@ enum sim_hit {
     X(slices)   /* of the store's idle work are small and take long, bulk pieces too */ \
     X(segments) /* the log is released by its bytes too */                              \
     X(forget)   /* the disk forgets what waits for a sync */                            \
-    X(auth)     /* users and roles change, and requests are judged by them */           \
+    X(auth)     /* users and roles change, and requests are checked by them */          \
     X(alarms)   /* are raised as for a full quota */                                    \
     X(far)      /* a seed may take this profile, */                                     \
     X(handover) /* or this one, */                                                      \
@@ -665,7 +665,7 @@ unsigned sim_members_there(const struct sim *sim, struct node *ret_there[SIM_MEM
 /* One of them. */
 struct node *sim_member_any(struct sim *sim);
 /* Another member says that it was removed. */
-void member_told_removed(struct node *self);
+void member_learn_removal(struct node *self);
 void member_free(struct node *self);
 bool member_event(struct node *self, const struct event *event);
 void member_end(struct node *self, bool power_off);
@@ -734,7 +734,7 @@ void network_answer(struct node *from, const struct served_ask *served, err erro
 void network_deliver_ask(struct sim *sim, const struct event *event);
 void network_links(struct sim *sim);
 void network_probe(struct node *from);
-/* Who leads is asked to judge a promotion. */
+/* Who leads is asked to check a promotion. */
 void network_ask_promotion(struct node *from, const struct replica_promote_forward *ask);
 /* As the peers do for a request from a member of this origin. `to` is up. */
 bool network_refuses(const struct node *to, struct origin origin);
@@ -808,7 +808,7 @@ void lives_applied(struct clients *self, uint64_t request_id, const struct raft_
 void clients_last(struct clients *self);
 /* As a front does when the quota is full. */
 void clients_arm(struct clients *self, struct node *member);
-/* As an operator would, once there is room again. */
+/* As an operator would, once there is space again. */
 void clients_disarm(struct clients *self);
 void clients_check_last(struct clients *self);
 void clients_stop(struct clients *self);

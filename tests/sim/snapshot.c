@@ -272,7 +272,7 @@ void streams_send(struct node *from, const struct raft_message *message)
     self->to = to->at;
     self->from_life = from->life_number;
     self->origin = from->life->boot.origin;
-    self->history = member_told_history(from);
+    self->history = member_reported_history(from);
     self->body = snapshot_sender_body(&from->life->out);
     self->message = raft_message_copy(message);
     buf_init(&self->bytes, 0);

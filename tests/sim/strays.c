@@ -65,11 +65,11 @@ void strays_met(struct node *a, struct node *b)
         sim_fail(sim, "m%u and m%u hold different histories, and do not say so", a->at, b->at);
     const struct replica_status status = member_status(stray);
     if (!sim->strays->writes && !sim->strays->runs_copies &&
-        status.applied_index == status.last_index && member_told_history(other).has_leader)
+        status.applied_index == status.last_index && member_reported_history(other).has_leader)
         sim_fail(sim, "m%u serves an empty store beside its cluster", stray->at);
 }
 
-void strays_judged(struct node *member, const struct node *peer, enum replica_verdict verdict)
+void strays_checked(struct node *member, const struct node *peer, enum replica_verdict verdict)
 {
     struct sim *sim = member->sim;
     bool may_exit = member->is_stray && sim->plan.grows && !sim->strays->runs_copies;

@@ -14,4 +14,4 @@ bool strays_may_meet(const struct node *a, const struct node *b);
 /* After such a pair has compared histories. */
 void strays_met(struct node *a, struct node *b);
 /* What the server does after a verdict. The member may be down afterwards. */
-void strays_judged(struct node *member, const struct node *peer, enum replica_verdict verdict);
+void strays_checked(struct node *member, const struct node *peer, enum replica_verdict verdict);

@@ -108,17 +108,17 @@ static void link_open(struct tls_links *self, struct link *link)
 static bool receive(struct tls_links *self, struct tls_engine *engine, struct bytes ciphertext,
                     struct bytes expected)
 {
-    uint8_t room[4096];
+    uint8_t scratch[4096];
     while (ciphertext.len > 0 || tls_engine_has_input(engine)) {
         struct bytes piece =
             tls_engine_has_input(engine) ? BYTES_NONE : next_piece(self, &ciphertext);
-        size_t len, cap = 1 + prng_below(&self->cuts, sizeof(room));
-        err e = tls_engine_decrypt(engine, piece, room, cap, &len);
+        size_t len, cap = 1 + prng_below(&self->cuts, sizeof(scratch));
+        err e = tls_engine_decrypt(engine, piece, scratch, cap, &len);
         if (err_is(e, ERR_AGAIN))
             continue;
         if (!err_ok(e))
             break;
-        if (!bytes_has_prefix(expected, bytes_of(room, len)))
+        if (!bytes_has_prefix(expected, bytes_of(scratch, len)))
             sim_fail(self->sim, "TLS delivered bytes that nobody sent");
         expected = bytes_skip(expected, len);
     }

@@ -37,7 +37,7 @@ void call_end(struct client_call *self, enum grpc_status status, bool local, str
     if (status != GRPC_OK)
         result->response = NULL;
     if (status == GRPC_OK || self->read)
-        result->fate = CLIENT_FATE_TOLD;
+        result->fate = CLIENT_FATE_REPORTED;
     if (local && self->declined) {
         result->detail =
             BYTES_LIT("declined by a member that lacks a leader, a working disk or its vote");
@@ -52,7 +52,7 @@ void call_end(struct client_call *self, enum grpc_status status, bool local, str
 
 const char *client_fate_text(enum client_fate fate)
 {
-    if (fate == CLIENT_FATE_TOLD)
+    if (fate == CLIENT_FATE_REPORTED)
         return NULL;
     return fate == CLIENT_FATE_OPEN ? "the write may or may not take effect"
                                     : "the write had no effect";
@@ -136,8 +136,8 @@ static void repeat(struct client_call *self)
     hub_touch(&client->hub);
 }
 
-/* Whether a server's error says that it has judged the request. The others say only that the server
- * has stopped waiting, or could not deliver its answer. In etcd and Coracle 0.9.0, a write
+/* Whether a server's error says that it has checked the request. The others say only that the
+ * server has stopped waiting, or could not deliver its answer. In etcd and Coracle 0.9.0, a write
  * that crosses the quota when it is applied takes effect, and gets the error of a refused one. */
 static bool is_verdict(enum grpc_status status, struct bytes text)
 {
@@ -152,7 +152,7 @@ static bool is_verdict(enum grpc_status status, struct bytes text)
 }
 
 /* Learns what the end of an attempt says of the call, of the token and of the member. */
-static void judge_attempt(struct client_call *self, enum grpc_status status, struct bytes text)
+static void check_attempt(struct client_call *self, enum grpc_status status, struct bytes text)
 {
     struct client *client = self->client;
     bool token_refused =
@@ -169,7 +169,7 @@ static void judge_attempt(struct client_call *self, enum grpc_status status, str
     if (!self->answered && (token_refused || at_learner || unprocessed || self->declined))
         self->result.fate = CLIENT_FATE_NO_EFFECT;
     else if (rpc_client_call_has_server_status(self->rpc) && is_verdict(status, text))
-        self->result.fate = CLIENT_FATE_TOLD;
+        self->result.fate = CLIENT_FATE_REPORTED;
     else
         self->result.fate = CLIENT_FATE_OPEN;
 }
@@ -178,7 +178,7 @@ static void on_closed(void *ctx, struct rpc_client_call *rpc, enum grpc_status s
                       struct bytes text)
 {
     struct client_call *self = ctx;
-    judge_attempt(self, status, text);
+    check_attempt(self, status, text);
     if (self->client->closing || self->cancelled) {
         call_end(self, GRPC_CANCELLED, true, BYTES_LIT("context canceled"));
     } else if (status == GRPC_DEADLINE_EXCEEDED && !rpc_client_call_has_server_status(rpc)) {

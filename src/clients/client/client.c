@@ -51,7 +51,7 @@ static void login_start(struct client *self, uint64_t delay_ms)
     self->login.call = client_call_start(self, &request);
 }
 
-static void tell_waiters(struct client *self, const struct client_result *failure)
+static void notify_waiters(struct client *self, const struct client_result *failure)
 {
     for (struct list *node; (node = list_pop(&self->login.waiters));) {
         struct login_waiter *waiter = LIST_ENTRY(node, struct login_waiter, node);
@@ -67,7 +67,7 @@ static void on_login(void *ctx, const struct client_result *result)
     if (self->closing)
         return;
     if (login_take_result(&self->login, result)) {
-        tell_waiters(self, NULL);
+        notify_waiters(self, NULL);
         return;
     }
     /* A busy or unreachable cluster must not end watches. Each call has its own deadline. */
@@ -80,7 +80,7 @@ static void on_login(void *ctx, const struct client_result *result)
         if (login_holds_back(&self->login, call))
             call_end(call, result->status, result->local, result->text);
     }
-    tell_waiters(self, result);
+    notify_waiters(self, result);
 }
 
 struct client_result client_login_wait(struct client *self, uint64_t timeout_ms,

@@ -101,7 +101,7 @@ struct client_method {
 
 /* What is known of a write that has failed. */
 enum client_fate {
-    CLIENT_FATE_TOLD,      /* a server's answer says it; also of reads and successes */
+    CLIENT_FATE_REPORTED,  /* a server's answer says it; also of reads and successes */
     CLIENT_FATE_NO_EFFECT, /* no member has taken it */
     CLIENT_FATE_OPEN,      /* it may have taken effect, or may still do so */
 };
@@ -117,7 +117,7 @@ struct client_result {
     enum client_fate fate;
 };
 
-/* The fate in words for users; NULL for CLIENT_FATE_TOLD. */
+/* The fate in words for users; NULL for CLIENT_FATE_REPORTED. */
 const char *client_fate_text(enum client_fate fate);
 
 struct client_request {
@@ -168,5 +168,5 @@ void client_token_refused(struct client *self, struct bytes text);
 
 /* Whether etcd's clients know the text as a named error: such are shown without their code. */
 bool client_error_known(struct bytes text);
-/* Whether the text says that a member has no room for a request now. Another member may have. */
+/* Whether the text says that a member has no space for a request now. Another member may have. */
 bool client_error_is_crowded(struct bytes text);

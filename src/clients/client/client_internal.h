@@ -37,7 +37,7 @@ struct client_call {
     struct list node; /* waiting, sent or ended */
     struct client_request request;
     struct buf message; /* encoded, for as long as it may be sent */
-    struct arena piece; /* of a stream: the message that is being told */
+    struct arena piece; /* of a stream: the message that is being sent */
     uint64_t deadline_ms;
     uint64_t not_before_ms;
     uint64_t token_number; /* of the token that the last attempt carried */

@@ -17,7 +17,7 @@ struct client_keepalive;
 struct client_keepalive_request {
     int64_t lease;
     uint64_t patience_ms;
-    /* Renewed; NULL: not told. The answer lives for this event. */
+    /* Renewed; NULL: not notified. The answer lives for this event. */
     void (*renewed)(void *ctx, const Etcdserverpb__LeaseKeepAliveResponse *response);
     /* At most once; nothing follows. It is still to be freed, not from inside an event. */
     void (*lost)(void *ctx);

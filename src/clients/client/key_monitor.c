@@ -51,7 +51,7 @@ static void watch_key(struct client_key_monitor *self, int64_t start_revision)
     const struct client_watch_request request = {.key = self->request.key,
                                                  .start_revision = start_revision,
                                                  .only_deletions = true,
-                                                 .told = on_events,
+                                                 .reported = on_events,
                                                  .ended = on_watch_ended,
                                                  .ctx = self};
     self->stream = client_watch_stream_new(self->client, true);

@@ -59,7 +59,7 @@ static bool says(struct bytes text, err e)
 bool login_note_refusal(struct login *self, uint64_t token_number, struct bytes text)
 {
     bool old_revision = says(text, ERR_AUTH_OLD_REVISION);
-    if (!self->user) /* a caller named by its certificate is judged anew at each attempt */
+    if (!self->user) /* a caller named by its certificate is checked anew at each attempt */
         return old_revision && !self->token;
     bool current = token_number == self->number;
     /* Authentication has been enabled since that login, so the server has found no user, or has

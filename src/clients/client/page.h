@@ -40,7 +40,7 @@ struct client_page {
 };
 
 /* Runs a loop of its own until the page is there.
- * Fails, ret_page->failure told: ERR_SYNTAX base is no address, or what came is no HTTP;
+ * Fails, and sets ret_page->failure: ERR_SYNTAX base is no address, or what came is no HTTP;
  * ERR_MISMATCH TLS was refused; ERR_REFUSED, ERR_UNREACHABLE, ERR_NOT_FOUND (no such host),
  * ERR_TIMED_OUT, ERR_CLOSED, ERR_IO; ERR_LIMIT a body above CLIENT_PAGE_BYTES_MAX. */
 err client_page_fetch(const struct client_page_request *request, struct arena *arena,

@@ -21,7 +21,7 @@ struct client_watch {
     int64_t id;                /* live */
     bool live;
     bool cancelled; /* while creating or ending: goes in silence */
-    bool ending;    /* its cancellation is being told */
+    bool ending;    /* its cancellation is being sent */
 };
 
 struct client_watch_stream {
@@ -38,7 +38,7 @@ struct client_watch_stream {
     struct map by_id; /* live; the key is id + 1, since ids begin at 0 */
     uint64_t retry_ms;
     unsigned leaderless; /* streams in a row that ended for want of a leader */
-    unsigned crowded;    /* or for want of room */
+    unsigned crowded;    /* or for want of space */
     struct arena arena;  /* of the call */
 };
 
@@ -120,18 +120,18 @@ static void on_opened(void *ctx)
     self->progress = false;
 }
 
-/* ---- what is told ----------------------------------------------------------------------- */
+/* ---- what is sent ----------------------------------------------------------------------- */
 
 static int64_t header_revision(const Etcdserverpb__WatchResponse *response)
 {
     return response->header ? response->header->revision : 0;
 }
 
-static void tell_end(struct client_watch *self, const Etcdserverpb__WatchResponse *response)
+static void report_end(struct client_watch *self, const Etcdserverpb__WatchResponse *response)
 {
     self->ending = true;
     if (!self->cancelled)
-        self->request.told(self->request.ctx, response);
+        self->request.reported(self->request.ctx, response);
     watch_end(self, NULL);
 }
 
@@ -143,7 +143,7 @@ static void on_created(struct client_watch_stream *self,
     struct client_watch *watch = LIST_ENTRY(self->creating.next, struct client_watch, node);
     bool taken = map_get(&self->by_id, (uint64_t)response->watch_id + 1) != NULL;
     if (response->canceled || response->watch_id < 0 || taken) {
-        tell_end(watch, response);
+        report_end(watch, response);
         return;
     }
     if (watch->cancelled) {
@@ -164,7 +164,7 @@ static void on_created(struct client_watch_stream *self,
         watch->request.created(watch->request.ctx, header_revision(response));
 }
 
-static void tell(struct client_watch *self, const Etcdserverpb__WatchResponse *response)
+static void announce(struct client_watch *self, const Etcdserverpb__WatchResponse *response)
 {
     int64_t seen = header_revision(response);
     if (response->n_events > 0) {
@@ -173,7 +173,7 @@ static void tell(struct client_watch *self, const Etcdserverpb__WatchResponse *r
     }
     if (seen >= self->next)
         self->next = seen + 1;
-    self->request.told(self->request.ctx, response);
+    self->request.reported(self->request.ctx, response);
 }
 
 /* A stream keeps the token with which it was opened, and the server checks it for each new watch.
@@ -184,7 +184,7 @@ static bool token_refused(struct client_watch_stream *self, struct bytes reason)
 }
 
 /* Rule 5. The first of the watches is the one that was refused. */
-static bool seeks_room(struct client_watch_stream *self, struct list *watches, struct bytes reason)
+static bool seeks_space(struct client_watch_stream *self, struct list *watches, struct bytes reason)
 {
     if (list_empty(watches) || !client_error_is_crowded(reason))
         return false;
@@ -234,7 +234,7 @@ static void on_response(void *ctx, const ProtobufCMessage *message)
         renew_token(self, response->created);
         return;
     }
-    if (response->canceled && seeks_room(self, &self->creating, reason)) {
+    if (response->canceled && seeks_space(self, &self->creating, reason)) {
         reopen(self);
         return;
     }
@@ -247,17 +247,17 @@ static void on_response(void *ctx, const ProtobufCMessage *message)
     }
     if (response->watch_id < 0) { /* how far all of them are */
         LIST_FOREACH_SAFE (node, after, &self->live)
-            tell(LIST_ENTRY(node, struct client_watch, node), response);
+            announce(LIST_ENTRY(node, struct client_watch, node), response);
         return;
     }
     struct client_watch *watch = map_get(&self->by_id, (uint64_t)response->watch_id + 1);
     if (!watch) /* cancelled here in the meantime */
         return;
     if (!response->canceled) {
-        tell(watch, response);
+        announce(watch, response);
         return;
     }
-    tell_end(watch, response);
+    report_end(watch, response);
 }
 
 /* ---- the stream's life ------------------------------------------------------------------ */
@@ -292,7 +292,7 @@ static bool worth_another(struct client_watch_stream *self, const struct client_
     }
     return result->status == GRPC_UNAVAILABLE || result->status == GRPC_INTERNAL ||
            result->status == GRPC_CANCELLED || result->status == GRPC_OK ||
-           seeks_room(self, &self->waiting, result->text);
+           seeks_space(self, &self->waiting, result->text);
 }
 
 static void stream_open(struct client_watch_stream *self);
@@ -435,6 +435,7 @@ void client_watch_cancel(struct client_watch *self)
         watch_free(self);
         return;
     }
-    /* Of what is being created the turn in the order of answers is still to come. */
+    /* The member answers creations in order, so this watch keeps its place until its answer has
+     * come. */
     self->cancelled = true;
 }

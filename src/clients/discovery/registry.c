@@ -126,7 +126,7 @@ static void on_relist(void *loop)
     io_loop_stop(loop);
 }
 
-static void on_told(void *loop, const Etcdserverpb__WatchResponse *response)
+static void on_report(void *loop, const Etcdserverpb__WatchResponse *response)
 {
     if (response->n_events > 0 || response->compact_revision)
         io_loop_stop(loop);
@@ -144,7 +144,7 @@ static void wait_for_change(struct registry *self)
     const struct client_watch_request request = {.key = bytes_str(self->members_begin),
                                                  .range_end = bytes_str(self->members_end),
                                                  .start_revision = self->revision + 1,
-                                                 .told = on_told,
+                                                 .reported = on_report,
                                                  .ended = on_ended,
                                                  .ctx = self->loop};
     struct io_timer timer;

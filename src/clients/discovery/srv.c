@@ -47,10 +47,10 @@ err srv_records_parse(struct srv_records *self, struct bytes answer, bool tls, s
     if (status != ARES_SUCCESS)
         return status == ARES_ENODATA ? ERR_NOT_FOUND : ERR_SYNTAX;
 
-    unsigned before = self->count, room = before;
+    unsigned before = self->count, capacity = before;
     for (const struct ares_srv_reply *at = replies; at; at = at->next)
-        room++;
-    struct srv_record *items = ARENA_ARRAY(arena, struct srv_record, room);
+        capacity++;
+    struct srv_record *items = ARENA_ARRAY(arena, struct srv_record, capacity);
     if (before)
         memcpy(items, self->items, before * sizeof(*items));
     self->items = items;

@@ -31,9 +31,9 @@ void library_span(struct arena *arena, struct coracle_bytes key, enum coracle_ma
     *ret_range_end = (ProtobufCBinaryData){0};
     if (match != CORACLE_PREFIX)
         return;
-    uint8_t *room = arena_alloc_bytes(arena, key.size);
-    size_t len = prefix_end(bytes_of(key.data, key.size), room).len;
-    *ret_range_end = len ? (ProtobufCBinaryData){len, room} : field_copy(arena, nul);
+    uint8_t *scratch = arena_alloc_bytes(arena, key.size);
+    size_t len = prefix_end(bytes_of(key.data, key.size), scratch).len;
+    *ret_range_end = len ? (ProtobufCBinaryData){len, scratch} : field_copy(arena, nul);
 }
 
 static Etcdserverpb__PutRequest *put_request(struct arena *arena, struct coracle_bytes key,

@@ -92,7 +92,7 @@ static void enqueue(struct coracle_watch *self, const Etcdserverpb__WatchRespons
         pause_watching(self);
 }
 
-static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
+static void on_report(void *ctx, const Etcdserverpb__WatchResponse *response)
 {
     struct coracle_watch *self = ctx;
     if (response->compact_revision) {
@@ -195,7 +195,7 @@ enum coracle_status coracle_watch_open(struct coracle *client, struct coracle_by
         .range_end = bytes_of(end.data, end.len),
         .start_revision = start_revision,
         .progress_notify = true,
-        .told = on_told,
+        .reported = on_report,
         .created = on_created,
         .ended = on_ended,
         .ctx = self,

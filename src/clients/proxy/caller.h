@@ -1,5 +1,5 @@
-/* Who makes a call: the metadata that a member judges the call by. The proxy passes it on and
- * judges nothing itself.
+/* Who makes a call: the metadata that a member checks the call by. The proxy passes it on and
+ * checks nothing itself.
  *
  * Whatever the proxy shares between calls (answers, watches, renewals) lies in a caller_map. An
  * entry there cannot be found without the same metadata, so no caller gets another's answer.

@@ -13,8 +13,8 @@
 
 #define REOPEN_MS    50
 #define ASK_AGAIN_MS 250
-#define NO_ROOM_MS   500
-/* How far readers of one feed may drift apart. A single reader needs no such room. */
+#define NO_SPACE_MS  500
+/* How far readers of one feed may drift apart. A single reader needs no such space. */
 #define BACKLOG_BATCHES_MAX 1024
 
 void feeds_init(struct feeds *self)
@@ -100,8 +100,8 @@ static void take_created(struct feed *self)
     wake_readers(self);
 }
 
-/* A watch that has been in place is not given up because one member has no room for it. */
-static bool seeks_room(const struct feed *self, struct bytes reason)
+/* A watch that has been in place is not given up because one member has no space for it. */
+static bool seeks_space(const struct feed *self, struct bytes reason)
 {
     return self->created_revision && client_error_is_crowded(reason);
 }
@@ -115,9 +115,9 @@ static void take_canceled(struct feed *self, const struct watch_reply *reply)
         wake_readers(self);
         return;
     }
-    if (seeks_room(self, reply->cancel_reason)) {
+    if (seeks_space(self, reply->cancel_reason)) {
         feed_close(self);
-        feed_open(self, NO_ROOM_MS);
+        feed_open(self, NO_SPACE_MS);
         return;
     }
     /* A watch that is opened again is refused if its token has run out meanwhile. Its clients then
@@ -212,8 +212,8 @@ static void on_done(void *ctx, enum grpc_status status, struct bytes text)
     forget_call(self);
     if (lost)
         feed_open(self, REOPEN_MS);
-    else if (seeks_room(self, text))
-        feed_open(self, NO_ROOM_MS);
+    else if (seeks_space(self, text))
+        feed_open(self, NO_SPACE_MS);
     else
         end(self, status, text);
 }

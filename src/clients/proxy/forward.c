@@ -89,14 +89,14 @@ static void invalidate(struct forward *self, int64_t revision)
         note_write(cache, proxy_call_decode(&self->call, self->request), revision);
 }
 
-/* ---- room ------------------------------------------------------------------------------- */
+/* ---- space ------------------------------------------------------------------------------- */
 
 static size_t unread_bytes(const struct proxy_conn *conn)
 {
     return rpc_conn_unsent_bytes(conn->base.rpc) + conn->base.held_bytes;
 }
 
-static bool has_room(const struct proxy_conn *conn, bool for_large)
+static bool has_space(const struct proxy_conn *conn, bool for_large)
 {
     size_t max = proxy_bounds.conn_answer_bytes;
     if (payload_memory_is_short() && max > CONN_ANSWER_BYTES_SHORT)
@@ -134,7 +134,7 @@ static bool admit(struct forward *self)
     return true;
 }
 
-static void wait_for_room(struct forward *self)
+static void wait_for_space(struct forward *self)
 {
     struct forward_queue *queue = &self->call.conn->queue;
     list_push(self->answer_bytes ? &queue->waiting_large : &queue->waiting, &self->node);
@@ -159,7 +159,7 @@ static void on_large(void *ctx, size_t bytes)
     if (self->flags & PROXY_STREAMS)
         return;
     const struct proxy_conn *conn = self->call.conn;
-    bool fits = self->answer_bytes > 0 || has_room(conn, true);
+    bool fits = self->answer_bytes > 0 || has_space(conn, true);
     bool hopeless =
         !fits && unread_bytes(conn) + conn->queue.answer_bytes > proxy_bounds.answer_bytes;
     count_relayed(self, -1);
@@ -167,7 +167,7 @@ static void on_large(void *ctx, size_t bytes)
     count_relayed(self, 1);
     if (!fits && (self->flags & PROXY_READS)) {
         abandon(self);
-        wait_for_room(self);
+        wait_for_space(self);
     } else if (hopeless) {
         abandon(self);
         rpc_call_finish(
@@ -239,7 +239,7 @@ static void on_done(void *ctx, enum grpc_status status, struct bytes text)
                         payload, revision);
         answer(self, payload);
     } else if (++self->stale_answers < STALE_ANSWERS_MAX) {
-        wait_for_room(self);
+        wait_for_space(self);
     } else {
         rpc_call_finish(self->call.rpc, GRPC_UNKNOWN,
                         BYTES_LIT("etcdclient: no cluster members have a revision higher than the "
@@ -341,10 +341,10 @@ static void on_request(struct proxy_call *call, struct bytes message)
         return;
     if (!proxy_call_may_send(call, outgoing(self).len) || !admit(self))
         return;
-    if (list_empty(&call->conn->queue.waiting) && has_room(call->conn, false))
+    if (list_empty(&call->conn->queue.waiting) && has_space(call->conn, false))
         pass_on(self);
     else
-        wait_for_room(self);
+        wait_for_space(self);
 }
 
 static void on_begin(struct proxy_call *call)
@@ -400,17 +400,17 @@ void forward_queue_done(struct forward_queue *self)
 
 void forwarder_run(struct forwarder *self)
 {
-    struct list served; /* they go behind those that found no room */
+    struct list served; /* they go behind those that found no space */
     list_init(&served);
     LIST_FOREACH_SAFE (node, after, &self->queues) {
         struct proxy_conn *conn = LIST_ENTRY(node, struct proxy_conn, queue.node);
         struct forward_queue *queue = &conn->queue;
-        while (!list_empty(&queue->waiting_large) && has_room(conn, true)) {
+        while (!list_empty(&queue->waiting_large) && has_space(conn, true)) {
             pass_on(LIST_ENTRY(list_pop(&queue->waiting_large), struct forward, node));
             list_remove(node);
             list_push(&served, node);
         }
-        while (!list_empty(&queue->waiting) && has_room(conn, false))
+        while (!list_empty(&queue->waiting) && has_space(conn, false))
             pass_on(LIST_ENTRY(list_pop(&queue->waiting), struct forward, node));
         if (list_empty(&queue->waiting) && list_empty(&queue->waiting_large))
             list_remove(node);

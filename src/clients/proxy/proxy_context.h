@@ -21,7 +21,7 @@ struct proxy_context {
 struct forward_queue {
     struct list node;          /* among the queues in which calls wait */
     struct list waiting;       /* calls that have not been passed on */
-    struct list waiting_large; /* reads whose large answer found no room */
+    struct list waiting_large; /* reads whose large answer found no space */
     unsigned in_flight;
     size_t request_bytes; /* held by its calls */
     size_t answer_bytes;  /* of large answers that are on their way from members */

@@ -46,7 +46,7 @@ struct watcher {
     struct list node;
     int64_t id;
     int64_t through; /* it has been sent all events up to here */
-    int64_t told;    /* its client would begin again after this revision */
+    int64_t sent;    /* its client would begin again after this revision */
     bool created, fragments, notifies;
     bool owes_progress;
     int64_t previous_after; /* it is owed prev_kv for the revisions after this one */
@@ -128,11 +128,11 @@ static void send_batch(struct watcher *self, const struct backlog_batch *batch)
         stream->proxy->config.members.send_bytes_max + FRAGMENT_EXTRA_BYTES - HEAD_BYTES_MAX;
     struct watch_reply reply = {.header.revision = batch->last_revision, .id = self->id};
     struct bytes events = payload_bytes(batch->events);
-    size_t room = payload_part_bytes_max(stream->rpc);
+    size_t capacity = payload_part_bytes_max(stream->rpc);
     if (batch->first_revision < self->reader.next)
         events = peek_events_from(events, self->reader.next);
-    if (events.len > room)
-        events = peek_events_within(events, room, &reply.header.revision);
+    if (events.len > capacity)
+        events = peek_events_within(events, capacity, &reply.header.revision);
     struct client_conn *conn = rpc_conn_ctx(rpc_call_conn(stream->rpc));
     bool may_wait = event_queue_accepts(conn);
     while (events.len > 0) {
@@ -143,27 +143,27 @@ static void send_batch(struct watcher *self, const struct backlog_batch *batch)
     }
     if (may_wait)
         event_queue_add(conn);
-    self->through = self->told = reply.header.revision;
+    self->through = self->sent = reply.header.revision;
     self->reader.next = reply.header.revision + 1;
 }
 
 static void answer_progress(struct stream *self)
 {
-    int64_t through = INT64_MAX, told = 0;
+    int64_t through = INT64_MAX, sent = 0;
     LIST_FOREACH (node, &self->watchers) {
         const struct watcher *watcher = LIST_ENTRY(node, struct watcher, node);
         if (watcher->created && watcher->through < through)
             through = watcher->through;
-        if (watcher->created && watcher->told > told)
-            told = watcher->told;
+        if (watcher->created && watcher->sent > sent)
+            sent = watcher->sent;
     }
-    bool common = through >= told && through > 0 && through < INT64_MAX;
+    bool common = through >= sent && through > 0 && through < INT64_MAX;
     if (common)
         respond(self, &(struct watch_reply){.header.revision = through, .id = WATCH_ID_NONE}, NULL);
     LIST_FOREACH (node, &self->watchers) {
         struct watcher *watcher = LIST_ENTRY(node, struct watcher, node);
         if (watcher->created && common) {
-            watcher->told = through;
+            watcher->sent = through;
         } else if (watcher->created) {
             watcher->owes_progress = true;
             feed_reader_wake(&watcher->reader);
@@ -232,7 +232,7 @@ static void answer_creation(struct watcher *self)
     (void)map_put(&stream->by_id, (uint64_t)self->id, self);
     if (self->reader.next == 0)
         self->reader.next = reply.header.revision + 1;
-    self->told = self->reader.next > 0 ? self->reader.next - 1 : 0;
+    self->sent = self->reader.next > 0 ? self->reader.next - 1 : 0;
     self->created = reply.created = true;
     reply.id = self->id;
     respond(stream, &reply, NULL);
@@ -253,7 +253,7 @@ static void report_progress(struct watcher *self)
     const struct feed *feed = reader->feed;
     struct stream *stream = stream_of(self);
     /* The feed's member may be behind the one that this watcher was served by before. */
-    bool known = feed->through > 0 && feed->through >= self->told;
+    bool known = feed->through > 0 && feed->through >= self->sent;
     self->owes_progress |= known && self->notifies && reader->notices != feed->notices;
     reader->notices = feed->notices;
     if (known)
@@ -265,7 +265,7 @@ static void report_progress(struct watcher *self)
         }
         respond(stream, &(struct watch_reply){.header.revision = self->through, .id = self->id},
                 NULL);
-        self->told = self->through;
+        self->sent = self->through;
         self->owes_progress = false;
     }
     bool reported = known && reader->asks && reader->answers != feed->answers;

@@ -36,7 +36,7 @@ static int ask_member(struct ctl *ctl, struct standing *ret_member)
     return CTL_OK;
 }
 
-static int judge(struct open_archive *source, const struct snapshot_goal *goal,
+static int check(struct open_archive *source, const struct snapshot_goal *goal,
                  struct standing member)
 {
     const struct archive_root_row owner = open_archive_owner(source, goal->timeline);
@@ -77,7 +77,7 @@ int backup_run_compare(struct ctl *ctl, const void *options_ptr, struct strings 
     if (!code && !member.revision)
         code = ask_member(ctl, &member);
     if (!code)
-        code = judge(&source, &goal, member);
+        code = check(&source, &goal, member);
     open_archive_done(&source);
     return code;
 }

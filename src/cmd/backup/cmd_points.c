@@ -43,16 +43,16 @@ static Recoverpb__Source *source_new(const struct points *self, Recoverpb__Sourc
     Recoverpb__Source *source = RECOVER_NEW(arena, Source, source);
     source->kind = kind;
     source->place =
-        chart_text(arena, objects_place_is_url(place) ? place : io_path_absolute(place, arena));
+        report_text(arena, objects_place_is_url(place) ? place : io_path_absolute(place, arena));
     source->config =
-        chart_text(arena, kind == RECOVERPB__SOURCE__KIND__FILE ? "" : settings_file());
+        report_text(arena, kind == RECOVERPB__SOURCE__KIND__FILE ? "" : settings_file());
     return source;
 }
 
 static void add(const struct points *self, Recoverpb__Source *source)
 {
     self->facts->highest_revision = MAX(self->facts->highest_revision, source->revision);
-    CHART_ADD(&self->ctl->arena, self->facts, sources, source);
+    REPORT_ADD(&self->ctl->arena, self->facts, sources, source);
 }
 
 /* ── Nightly snapshots ──────────────────────────────────────────────────────────────────────── */
@@ -118,7 +118,7 @@ static int read_folder(const struct points *self, const char *folder)
         source->time_ms =
             (uint64_t)(info.st_mtim.tv_sec * MS_PER_S + info.st_mtim.tv_nsec / NS_PER_MS);
         source->history_id = snapshot_lineage_history(source->place);
-        CHART_ADD(arena, found, sources, source);
+        REPORT_ADD(arena, found, sources, source);
     }
     return add_snapshots(self, found, folder);
 }
@@ -137,7 +137,7 @@ static int read_copies(const struct points *self, const char *place)
             source_new(self, RECOVERPB__SOURCE__KIND__COPY, copies[i].full_name);
         source->revision = MAX(copies[i].revision, 1);
         source->time_ms = (uint64_t)(copies[i].made_s * MS_PER_S);
-        CHART_ADD(arena, found, sources, source);
+        REPORT_ADD(arena, found, sources, source);
     }
     return add_snapshots(self, found, place);
 }

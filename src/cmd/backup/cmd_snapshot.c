@@ -21,7 +21,7 @@ const struct flag snapshot_flags[] = {
 };
 #undef O
 
-static void tell_lacks(struct snapshot_maker *self)
+static void report_lacks(struct snapshot_maker *self)
 {
     const struct archive_image *image = &self->image;
     const char *base_time = open_archive_time(&self->source, image->base.name.time_ms);
@@ -51,7 +51,7 @@ static void tell_lacks(struct snapshot_maker *self)
                      image->misfit_revision);
 }
 
-static void tell(struct snapshot_maker *self)
+static void announce(struct snapshot_maker *self)
 {
     const struct archive_image *image = &self->image;
     int64_t saved = archive_image_last_change(image);
@@ -62,7 +62,7 @@ static void tell(struct snapshot_maker *self)
     if (image->users.name.timeline)
         (void)printf("Users and roles had changed, so they are those of the next base, of %s\n",
                      open_archive_time(&self->source, image->users.name.time_ms));
-    tell_lacks(self);
+    report_lacks(self);
     /* Clients may also have seen revisions that never reached the archive. */
     if (highest - saved >= DEFAULT_BUMP / 2)
         (void)printf(
@@ -95,7 +95,7 @@ int backup_run_snapshot(struct ctl *ctl, const void *options_ptr, struct strings
             snapshot_goal_choose(&self.goal, &self.source,
                                  &(struct snapshot_request){options->revision, options->timeline});
     if (!code)
-        code = snapshot_maker_run(&self, args.items[1], tell);
+        code = snapshot_maker_run(&self, args.items[1], announce);
     open_archive_done(&self.source);
     return code;
 }

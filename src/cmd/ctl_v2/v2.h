@@ -61,7 +61,7 @@ struct v2_request {
     const char *body;
     bool waits;
     bool secret; /* --debug does not show the body */
-    bool plain;  /* an error is told without "Error:" and details */
+    bool plain;  /* an error is reported without "Error:" and details */
 };
 
 /* Asks one endpoint after the other, beginning with the pinned one. Nobody answers: code. */

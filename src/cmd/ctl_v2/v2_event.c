@@ -44,7 +44,7 @@ static int invalid(void)
                     "cluster endpoint");
 }
 
-static int error_tell(const struct json *object, struct arena *arena)
+static int error_report(const struct json *object, struct arena *arena)
 {
     const struct json *code = json_get(object, "errorCode");
     if (code->kind == JSON_ABSENT)
@@ -59,7 +59,7 @@ int v2_event_read(const struct client_page *page, struct arena *arena, struct v2
     static const struct v2_node none = {.key = "", .value = "", .expiration = ""};
     const struct json *object = v2_json_read(page->body, arena);
     if (page->status != 200 && page->status != 201)
-        return error_tell(object, arena);
+        return error_report(object, arena);
     if (object->kind == JSON_ABSENT)
         return page->body.len ? invalid()
                               : v2_error(V2_SERVER_ERROR, "client: response body is empty");

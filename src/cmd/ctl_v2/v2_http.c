@@ -214,17 +214,17 @@ static void print_joined(struct strings list, const char *before, const char *co
 int v2_sync(struct v2 *self)
 {
     struct v2_members members = {0};
-    unsigned room = 0, count = 0;
+    unsigned capacity = 0, count = 0;
     if (self->no_sync)
-        goto told;
+        goto on_change;
     if (self->debug)
         print_joined(self->endpoints, "start to sync cluster using endpoints(", ",", ")\n");
     int code = v2_members_get(self, V2_BAD_CONNECTION, &members);
     if (code)
         return code;
     for (unsigned i = 0; i < members.count; i++)
-        room += members.items[i].client_urls.count;
-    if (room == 0) {
+        capacity += members.items[i].client_urls.count;
+    if (capacity == 0) {
         (void)fputs("etcd cluster has no published client endpoints.\n", stderr);
         print_joined(self->endpoints,
                      "Try '--no-sync' if you want to access non-published client endpoints(", ",",
@@ -232,14 +232,14 @@ int v2_sync(struct v2 *self)
         return v2_error(V2_SERVER_ERROR, "client: no endpoints available");
     }
     /* Those that were given and are advertised come first: they are known to answer from here. */
-    const char **urls = ARENA_ARRAY(self->arena, const char *, room);
+    const char **urls = ARENA_ARRAY(self->arena, const char *, capacity);
     const struct client_config named = {self->endpoints.items, self->endpoints.count};
     for (unsigned i = 0; i < members.count; i++)
         for (unsigned u = 0; u < members.items[i].client_urls.count; u++)
             if (client_may_follow(&named, members.items[i].client_urls.items[u]))
                 urls[count++] = members.items[i].client_urls.items[u];
     if (count == 0)
-        goto told;
+        goto on_change;
     const char *answered = self->endpoints.items[self->pinned];
     self->endpoints = (struct strings){urls, count};
     self->pinned = 0;
@@ -248,7 +248,7 @@ int v2_sync(struct v2 *self)
             self->pinned = i;
     if (self->debug)
         print_joined(self->endpoints, "got endpoints(", ",", ") after sync\n");
-told:
+on_change:
     if (self->debug)
         print_joined(self->endpoints, "Cluster-Endpoints: ", ", ", "\n");
     return V2_OK;

@@ -59,7 +59,7 @@ struct v2_event {
     const char *index;
 };
 
-/* What the server answered; an error that it told is said, and V2_SERVER_ERROR. */
+/* What the server answered; an error that it reported is said, and V2_SERVER_ERROR. */
 int v2_event_read(const struct client_page *page, struct arena *arena, struct v2_event *ret_event);
 /* In the form that --output names. */
 void v2_event_print(const struct v2 *self, const struct v2_event *event);

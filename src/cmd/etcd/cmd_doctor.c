@@ -98,12 +98,13 @@ static void say_waiting(const char *names)
     (void)fprintf(stderr, "waiting for %s\n", names);
 }
 
-static int report(struct host *host, const struct charts *charts, const struct options *options)
+static int print_findings(struct host *host, const struct reports *reports,
+                          const struct options *options)
 {
     bool as_json = strcmp(options->write_out, "json") == 0;
     struct findings findings = {.arena = &host->arena};
     struct buf AUTO(buf_done) out = {0};
-    (options->preflight ? doctor_judge_preflight : doctor_judge)(charts, &host->facts, &findings);
+    (options->preflight ? doctor_check_preflight : doctor_check)(reports, &host->facts, &findings);
     CHECK(
         err_ok(as_json ? findings_put_json(&findings, &out) : findings_put_text(&findings, &out)));
     bool is_written = fwrite(out.data, 1, out.len, stdout) == out.len && fflush(stdout) == 0;
@@ -114,7 +115,7 @@ static int examine(const struct host_options *how, const struct options *options
 {
     struct host AUTO(host_done) host;
     struct stand_in *stand_in = NULL;
-    struct charts charts = {0};
+    struct reports reports = {0};
     const char *reason;
     if (host_open(&host, how, &reason).code)
         return refuse(reason);
@@ -131,10 +132,10 @@ static int examine(const struct host_options *how, const struct options *options
             divergence_check(&host);
     }
     if (stand_in && options->preflight)
-        stand_in_glance(stand_in, &charts);
+        stand_in_glance(stand_in, &reports);
     else if (stand_in)
-        stand_in_collect(stand_in, duration_ms(options->wait_ns), say_waiting, &charts);
-    int code = report(&host, &charts, options);
+        stand_in_collect(stand_in, duration_ms(options->wait_ns), say_waiting, &reports);
+    int code = print_findings(&host, &reports, options);
     if (stand_in)
         stand_in_linger(stand_in);
     stand_in_free(stand_in);

@@ -67,7 +67,7 @@ int command_run_alarm_list(struct ctl *ctl, const void *options, struct strings 
     return code ? code : print_alarms(ctl, response);
 }
 
-/* Each alarm that is raised, one after the other; told are those that were disarmed. */
+/* Each alarm that is raised, in turn. Prints those that were disarmed. */
 int command_run_alarm_disarm(struct ctl *ctl, const void *options, struct strings args)
 {
     static const Etcdserverpb__AlarmRequest list = ETCDSERVERPB__ALARM_REQUEST__INIT;

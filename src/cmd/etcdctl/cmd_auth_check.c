@@ -69,7 +69,7 @@ static bool permitted_until(struct ctl *ctl, struct verdict *self, struct bytes 
     return span_holds(reach, key);
 }
 
-static void judge(struct ctl *ctl, struct verdict *self, struct span wanted)
+static void check(struct ctl *ctl, struct verdict *self, struct span wanted)
 {
     struct bytes key = wanted.from;
     do {
@@ -160,7 +160,7 @@ int command_run_auth_check(struct ctl *ctl, const void *options, struct strings 
     code = fetch_roles(ctl, &verdict, user);
     if (code)
         return code;
-    judge(ctl, &verdict, wanted);
+    check(ctl, &verdict, wanted);
     if (ctl->format == FORMAT_SIMPLE)
         print_simple(&verdict, user, &ctl->arena);
     else if (err_ok(write_json(&verdict, &json)))

@@ -18,7 +18,7 @@ const struct flag check_perf_flags[] = {
 #define STDDEV_S_MAX    0.1
 #define THROUGHPUT_PART 0.9
 
-static bool judge(const struct load *load, const struct load_result *result)
+static bool check(const struct load *load, const struct load_result *result)
 {
     bool ok = !load_print_errors(result);
     unsigned rate = (unsigned)result->per_second + 1;
@@ -69,5 +69,5 @@ int command_run_check_perf(struct ctl *ctl, const void *opaque, struct strings a
         code = load_clean(ctl, options);
     if (code)
         return code;
-    return judge(&load, &result) ? CTL_OK : CTL_ERROR;
+    return check(&load, &result) ? CTL_OK : CTL_ERROR;
 }

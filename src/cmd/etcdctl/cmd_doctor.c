@@ -1,6 +1,6 @@
 /* etcdctl doctor. It asks the given endpoints, and then the other client URLs of the member list:
  *
- *     Status ─> Examine ─┬─ all members' charts
+ *     Status ─> Examine ─┬─ all members' reports
  *                        └─ Unimplemented (etcd) ─> MemberList, and its metrics at the end
  *
  * Status has the short deadline of a dial, so that a dead endpoint costs little. */
@@ -12,8 +12,8 @@
 #include "base/duration.h"
 #include "coraclepb.pb-c.h"
 #include "doctor/adapter.h"
-#include "doctor/judge.h"
-#include "server/member_chart.h"
+#include "doctor/check.h"
+#include "server/member_report.h"
 #include "tls/summary.h"
 
 /* Beyond --dial-timeout: for a login and the first answer. */
@@ -21,7 +21,7 @@
 
 struct doctor {
     struct ctl *ctl;
-    struct charts charts;
+    struct reports reports;
     Doctorpb__Chart *own;
     unsigned open_count;
 };
@@ -81,16 +81,16 @@ static void finish(struct inquiry *self, const struct client_result *result)
 
 /* ── A member that runs etcd ────────────────────────────────────────────────────────────────── */
 
-static Doctorpb__Chart *chart_of_status(const Etcdserverpb__StatusResponse *status,
-                                        const Etcdserverpb__MemberListResponse *list,
-                                        struct arena *arena)
+static Doctorpb__Chart *report_of_status(const Etcdserverpb__StatusResponse *status,
+                                         const Etcdserverpb__MemberListResponse *list,
+                                         struct arena *arena)
 {
-    Doctorpb__Chart *chart = CHART_NEW(arena, Chart, chart);
-    chart->kind = DOCTORPB__KIND__OTHER;
-    chart->member_id = status->header->member_id;
-    chart->cluster_id = status->header->cluster_id;
-    chart->version = status->version;
-    chart->has_data = true;
+    Doctorpb__Chart *report = REPORT_NEW(arena, Chart, chart);
+    report->kind = DOCTORPB__KIND__OTHER;
+    report->member_id = status->header->member_id;
+    report->cluster_id = status->header->cluster_id;
+    report->version = status->version;
+    report->has_data = true;
     for (size_t i = 0; i < list->n_members && i < MEMBERS_MAX; i++) {
         const Etcdserverpb__Member *from = list->members[i];
         const struct member member = {
@@ -99,11 +99,11 @@ static Doctorpb__Chart *chart_of_status(const Etcdserverpb__StatusResponse *stat
             .name = from->name,
             .peer_urls = {(const char *const *)from->peerurls, from->n_peerurls},
             .client_urls = {(const char *const *)from->clienturls, from->n_clienturls}};
-        chart_add_members(chart, arena, &member, 1);
-        if (from->id == chart->member_id)
-            chart->name = chart_member_name(chart->members[i], arena);
+        report_add_members(report, arena, &member, 1);
+        if (from->id == report->member_id)
+            report->name = report_member_name(report->members[i], arena);
     }
-    return chart;
+    return report;
 }
 
 static void on_members(void *ctx, const struct client_result *result)
@@ -111,23 +111,23 @@ static void on_members(void *ctx, const struct client_result *result)
     struct inquiry *self = ctx;
     struct arena *arena = &self->doctor->ctl->arena;
     if (result->status == GRPC_OK)
-        (void)charts_add(&self->doctor->charts,
-                         chart_of_status(self->status, (const void *)result->response, arena));
+        (void)reports_add(&self->doctor->reports,
+                          report_of_status(self->status, (const void *)result->response, arena));
     /* etcd refuses this call on a learner, which has answered all the same. */
     finish(self, &(struct client_result){.status = GRPC_OK});
 }
 
-static void complete_old_chart(struct inquiry *self)
+static void complete_old_report(struct inquiry *self)
 {
     struct ctl *ctl = self->doctor->ctl;
     const Etcdserverpb__StatusResponse *status = self->status;
-    Doctorpb__Chart *chart = status ? charts_target(&self->doctor->charts, self->link) : NULL;
-    if (!chart || !chart_runs(chart) || chart->lists_problems)
+    Doctorpb__Chart *report = status ? reports_target(&self->doctor->reports, self->link) : NULL;
+    if (!report || !report_runs(report) || report->lists_problems)
         return;
     struct bytes page =
         client_metrics_fetch(self->link->url, ctl->tls, ctl_timeout_ms(ctl), &ctl->arena);
-    adapter_read_status(chart, status, &ctl->arena);
-    adapter_read_metrics(chart, page, &ctl->arena);
+    adapter_read_status(report, status, &ctl->arena);
+    adapter_read_metrics(report, page, &ctl->arena);
 }
 
 /* ── The calls ──────────────────────────────────────────────────────────────────────────────── */
@@ -145,7 +145,7 @@ static void on_examined(void *ctx, const struct client_result *result)
     }
     for (size_t i = 0; response && i < response->n_charts; i++)
         if (response->charts[i]->kind != DOCTORPB__KIND__CLIENT)
-            (void)charts_add(&self->doctor->charts, response->charts[i]);
+            (void)reports_add(&self->doctor->reports, response->charts[i]);
     finish(self, result);
 }
 
@@ -160,7 +160,7 @@ static void on_status(void *ctx, const struct client_result *result)
     }
     self->status = status;
     self->link->member_id = status->header->member_id;
-    const Doctorpb__Chart *known = charts_target(&self->doctor->charts, self->link);
+    const Doctorpb__Chart *known = reports_target(&self->doctor->reports, self->link);
     if (known && known->is_examined && !self->link->is_given &&
         known->cluster_id == status->header->cluster_id)
         finish(self, result);
@@ -192,7 +192,7 @@ static int ask(struct doctor *self, size_t first)
     while (self->open_count > 0)
         io_loop_run(ctl->loop);
     for (unsigned i = 0; i < count; i++)
-        complete_old_chart(&inquiries[i]);
+        complete_old_report(&inquiries[i]);
     return CTL_OK;
 }
 
@@ -201,9 +201,9 @@ static int ask(struct doctor *self, size_t first)
 static Doctorpb__Link *add_link(struct doctor *self, const char *url)
 {
     struct arena *arena = &self->ctl->arena;
-    Doctorpb__Link *link = CHART_NEW(arena, Link, link);
-    link->url = chart_text(arena, url);
-    CHART_ADD(arena, self->own, links, link);
+    Doctorpb__Link *link = REPORT_NEW(arena, Link, link);
+    link->url = report_text(arena, url);
+    REPORT_ADD(arena, self->own, links, link);
     return link;
 }
 
@@ -226,9 +226,9 @@ static bool leads_to(const struct doctor *self, const Doctorpb__Member *member, 
     const char *first = ctl->options.endpoints.items[0];
     if (!strstr(first, "://"))
         first = arena_printf(&ctl->arena, "http://%s", first);
-    return chart_url_scope(url) == CHART_SCOPE_NETWORK ||
-           (chart_url_scope(first) != CHART_SCOPE_NETWORK &&
-            !chart_urls_leave_host(member->peer_urls, member->n_peer_urls));
+    return report_url_scope(url) == REPORT_SCOPE_NETWORK ||
+           (report_url_scope(first) != REPORT_SCOPE_NETWORK &&
+            !report_urls_leave_host(member->peer_urls, member->n_peer_urls));
 }
 
 /* A client certificate is a login too, and a plain URL would not see it. */
@@ -237,32 +237,32 @@ static void follow_list(struct doctor *self, const Doctorpb__Chart *list)
     const struct client_config named = ctl_named(self->ctl);
     for (size_t m = 0; m < list->n_members; m++) {
         const Doctorpb__Member *member = list->members[m];
-        for (size_t i = 0; i < member->n_client_urls && i < CHART_DIALS_MAX; i++) {
+        for (size_t i = 0; i < member->n_client_urls && i < REPORT_DIALS_MAX; i++) {
             char *url = member->client_urls[i];
             Doctorpb__Link *link = find_link(self, url);
             if (!link && !(client_may_follow(&named, url) && leads_to(self, member, url)))
                 continue;
             link = link ? link : add_link(self, url);
             link->url = url;
-            link->name = chart_member_name(member, &self->ctl->arena);
+            link->name = report_member_name(member, &self->ctl->arena);
             link->member_id = member->id;
         }
     }
 }
 
-/* No member knows this host's copy of the CA, and etcd does not judge its clients' certificates. An
+/* No member knows this host's copy of the CA, and etcd does not check its clients' certificates. An
  * expired file either has made the dials fail, or is not needed. */
 static void add_own_certificate(struct doctor *self, enum tls_group which, const char *flag)
 {
     struct tls_group_status status;
     tls_context_poll(self->ctl->tls, which, &status);
     if (status.not_after_s > time(NULL))
-        member_chart_add_certificate(self->own, flag,
-                                     (struct tls_expiry){status.not_after_s, status.notice_s},
-                                     &self->ctl->arena);
+        member_report_add_certificate(self->own, flag,
+                                      (struct tls_expiry){status.not_after_s, status.notice_s},
+                                      &self->ctl->arena);
 }
 
-static int report(struct doctor *self)
+static int print_findings(struct doctor *self)
 {
     struct findings findings = {.arena = &self->ctl->arena};
     struct buf AUTO(buf_done) out = {0};
@@ -272,7 +272,7 @@ static int report(struct doctor *self)
         if (tls_context_summary(self->ctl->tls, TLS_GROUP_CA).count == 1)
             add_own_certificate(self, TLS_GROUP_CA, "cacert");
     }
-    doctor_judge(&self->charts, NULL, &findings);
+    doctor_check(&self->reports, NULL, &findings);
     CHECK(err_ok(self->ctl->format == FORMAT_JSON ? findings_put_json(&findings, &out)
                                                   : findings_put_text(&findings, &out)));
     (void)fwrite(out.data, 1, out.len, stdout);
@@ -283,25 +283,25 @@ static int examine(struct doctor *self)
 {
     struct ctl *ctl = self->ctl;
     const struct strings given = ctl->options.endpoints;
-    self->own = CHART_NEW(&ctl->arena, Chart, chart);
+    self->own = REPORT_NEW(&ctl->arena, Chart, chart);
     self->own->kind = DOCTORPB__KIND__CLIENT;
-    self->own->name = chart_text(&ctl->arena, "etcdctl");
+    self->own->name = report_text(&ctl->arena, "etcdctl");
     self->own->is_examined = true;
-    CHECK(charts_add(&self->charts, self->own));
+    CHECK(reports_add(&self->reports, self->own));
     for (unsigned i = 0; i < given.count; i++)
         add_link(self, given.items[i])->is_given = true;
     int code = ask(self, 0);
-    const Doctorpb__Chart *list = charts_authority(&self->charts);
+    const Doctorpb__Chart *list = reports_authority(&self->reports);
     if (list)
         follow_list(self, list);
     return code || self->own->n_links == given.count ? code : ask(self, given.count);
 }
 
-int doctor_examine(struct ctl *ctl, struct charts *ret_charts)
+int doctor_examine(struct ctl *ctl, struct reports *ret_reports)
 {
     struct doctor self = {.ctl = ctl};
     int code = examine(&self);
-    *ret_charts = self.charts;
+    *ret_reports = self.reports;
     return code;
 }
 
@@ -311,5 +311,5 @@ int command_run_doctor(struct ctl *ctl, const void *options, struct strings args
     if (ctl->format != FORMAT_SIMPLE && ctl->format != FORMAT_JSON)
         return ctl_format_unsupported(ctl);
     int code = examine(&self);
-    return code ? code : report(&self);
+    return code ? code : print_findings(&self);
 }

@@ -29,8 +29,8 @@ struct listening {
     int code;
 };
 
-static bool tell_put(struct listening *self, const Etcdserverpb__WatchResponse *response,
-                     const Mvccpb__Event *event)
+static bool report_put(struct listening *self, const Etcdserverpb__WatchResponse *response,
+                       const Mvccpb__Event *event)
 {
     Etcdserverpb__ResponseHeader header = ETCDSERVERPB__RESPONSE_HEADER__INIT;
     if (response->header)
@@ -46,7 +46,7 @@ static bool on_leader(void *ctx, const Etcdserverpb__WatchResponse *response,
 {
     if (event->type == MVCCPB__EVENT__EVENT_TYPE__DELETE || !event->kv)
         return true;
-    return tell_put(ctx, response, event);
+    return report_put(ctx, response, event);
 }
 
 /* Nobody leads: the next key is the leader's. */
@@ -64,7 +64,7 @@ static bool on_arrival(void *ctx, const Etcdserverpb__WatchResponse *response,
         return false;
     self->len = event->kv->key.len;
     self->key = arena_copy_str(&self->listening->ctl->arena, bytes_of_field(event->kv->key));
-    (void)tell_put(self->listening, response, event);
+    (void)report_put(self->listening, response, event);
     return true;
 }
 

@@ -70,7 +70,7 @@ int command_run_endpoint_hashkv(struct ctl *ctl, const void *opaque, struct stri
         if (hash_of(&round.answers[i]))
             continue;
         failed = &round.answers[i];
-        if (!failed->is_told)
+        if (!failed->is_reported)
             (void)fprintf(stderr, "Failed to get the hash of endpoint %s (%s)\n", failed->endpoint,
                           ctl_error_text(ctl, &failed->result));
     }
@@ -82,7 +82,7 @@ int command_run_endpoint_hashkv(struct ctl *ctl, const void *opaque, struct stri
         print_fields(&round);
     else
         print_rows(&round);
-    if (!failed || failed->is_told)
+    if (!failed || failed->is_reported)
         return failed ? CTL_ERROR : CTL_OK;
     (void)fflush(stdout);
     return ctl_fail(CTL_ERROR, "%s", ctl_error_text(ctl, &failed->result));

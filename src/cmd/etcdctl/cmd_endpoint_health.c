@@ -109,7 +109,7 @@ static void print_simple(const struct check *self)
 {
     for (unsigned i = 0; i < self->count; i++) {
         const struct health *health = &self->healths[i];
-        if (health->answer->is_told)
+        if (health->answer->is_reported)
             continue;
         if (*health->error)
             (void)fprintf(stderr, "%s is unhealthy: failed to commit proposal: %s\n",
@@ -204,8 +204,8 @@ int command_run_endpoint_health(struct ctl *ctl, const void *options, struct str
     for (unsigned i = 0; i < check.count && !code; i++)
         if (*check.healths[i].error) {
             (void)fflush(stdout);
-            code = check.healths[i].answer->is_told ? CTL_ERROR
-                                                    : ctl_fail(CTL_ERROR, "unhealthy cluster");
+            code = check.healths[i].answer->is_reported ? CTL_ERROR
+                                                        : ctl_fail(CTL_ERROR, "unhealthy cluster");
         }
     return code;
 }

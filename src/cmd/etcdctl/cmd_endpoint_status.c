@@ -148,7 +148,7 @@ int command_run_endpoint_status(struct ctl *ctl, const void *options, struct str
     endpoint_ask_all(&round, &client_maintenance_status, &request.base);
     for (unsigned i = 0; i < round.count; i++)
         if (!status_of(&round.answers[i])) {
-            if (!round.answers[i].is_told)
+            if (!round.answers[i].is_reported)
                 (void)fprintf(stderr, "Failed to get the status of endpoint %s (%s)\n",
                               round.answers[i].endpoint,
                               ctl_error_text(ctl, &round.answers[i].result));

@@ -104,7 +104,7 @@ int get_request(struct ctl *ctl, const struct get_options *options, struct strin
 struct gathering {
     struct arena *arena;
     Etcdserverpb__RangeResponse whole;
-    size_t room;
+    size_t space;
 };
 
 static void gather(void *ctx, const ProtobufCMessage *message)
@@ -115,9 +115,9 @@ static void gather(void *ctx, const ProtobufCMessage *message)
     Etcdserverpb__RangeResponse *whole = &self->whole;
     if (!piece)
         return;
-    if (whole->n_kvs + piece->n_kvs > self->room) {
-        self->room = (whole->n_kvs + piece->n_kvs) * 2;
-        Mvccpb__KeyValue **kvs = ARENA_ARRAY(self->arena, Mvccpb__KeyValue *, self->room);
+    if (whole->n_kvs + piece->n_kvs > self->space) {
+        self->space = (whole->n_kvs + piece->n_kvs) * 2;
+        Mvccpb__KeyValue **kvs = ARENA_ARRAY(self->arena, Mvccpb__KeyValue *, self->space);
         if (whole->n_kvs)
             memcpy(kvs, whole->kvs, whole->n_kvs * sizeof(void *));
         whole->kvs = kvs;

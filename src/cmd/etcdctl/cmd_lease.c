@@ -321,7 +321,7 @@ static int keep(struct ctl *ctl, int64_t lease)
     int code = ctl_client(ctl);
     if (code)
         return code;
-    ctl_tell_outages(ctl);
+    ctl_report_outages(ctl);
     const struct client_keepalive_request request = {
         .lease = lease,
         .patience_ms = (uint64_t)ctl->options.dial_timeout_ns / 1000000 + 1000,

@@ -46,10 +46,10 @@ const struct flag mirror_flags[] = {
 };
 #undef O
 
-#define PAGE_KEYS      1000
-#define TELL_PERIOD_MS 30000
-#define ARENA_BYTES    65536
-#define COMPACTED_TEXT "etcdserver: mvcc: required revision has been compacted"
+#define PAGE_KEYS        1000
+#define NOTIFY_PERIOD_MS 30000
+#define ARENA_BYTES      65536
+#define COMPACTED_TEXT   "etcdserver: mvcc: required revision has been compacted"
 
 struct mirror {
     struct ctl *ctl;    /* the source's */
@@ -57,7 +57,7 @@ struct mirror {
     struct arena arena; /* of one page or answer */
     const struct mirror_options *options;
     struct client_watch_stream *stream;
-    const Etcdserverpb__WatchResponse *told; /* to be written; lives in the arena */
+    const Etcdserverpb__WatchResponse *reported; /* to be written; lives in the arena */
     struct io_timer timer;
     int64_t total;
     bool ended;
@@ -70,7 +70,7 @@ static void on_period(void *ctx)
     struct mirror *self = ctx;
     (void)printf("%" PRId64 "\n", self->total);
     (void)fflush(stdout);
-    io_loop_timer_after(self->ctl->loop, &self->timer, TELL_PERIOD_MS);
+    io_loop_timer_after(self->ctl->loop, &self->timer, NOTIFY_PERIOD_MS);
 }
 
 /* A call that waits for as long as it takes. */
@@ -246,7 +246,7 @@ static Mvccpb__Event *event_copy(struct arena *arena, const Mvccpb__Event *event
     return copy;
 }
 
-static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
+static void on_report(void *ctx, const Etcdserverpb__WatchResponse *response)
 {
     struct mirror *self = ctx;
     if (response->canceled)
@@ -261,7 +261,7 @@ static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
     copy->events = ARENA_ARRAY(&self->arena, Mvccpb__Event *, response->n_events);
     for (size_t i = 0; i < response->n_events; i++)
         copy->events[i] = event_copy(&self->arena, response->events[i]);
-    self->told = copy;
+    self->reported = copy;
     client_watch_stream_pause(self->stream);
     io_loop_stop(self->ctl->loop);
 }
@@ -283,7 +283,7 @@ static int follow(struct mirror *self, const struct strings prefix, int64_t revi
         .key = bytes_of_field(key),
         .range_end = bytes_of_field(end),
         .start_revision = revision,
-        .told = on_told,
+        .reported = on_report,
         .ended = on_ended,
         .ctx = self,
     };
@@ -294,10 +294,10 @@ static int follow(struct mirror *self, const struct strings prefix, int64_t revi
     int code = CTL_OK;
     while (!code && !self->ended) {
         io_loop_run(self->ctl->loop);
-        if (!self->told)
+        if (!self->reported)
             continue;
-        code = write_changes(self, self->told);
-        self->told = NULL;
+        code = write_changes(self, self->reported);
+        self->reported = NULL;
         arena_reset(&self->arena);
         client_watch_stream_resume(self->stream);
     }
@@ -347,7 +347,7 @@ int command_run_mirror(struct ctl *ctl, const void *opaque, struct strings args)
         strings_split(secret_hide(&ctl->arena, args.items[0]), &ctl->arena);
     code = ctl_connect(&self.dest, self.dest.options.endpoints);
     io_timer_init(&self.timer, on_period, &self);
-    io_loop_timer_after(ctl->loop, &self.timer, TELL_PERIOD_MS);
+    io_loop_timer_after(ctl->loop, &self.timer, NOTIFY_PERIOD_MS);
     if (!code && revision <= 0)
         code = copy_all(&self, prefix, &revision);
     if (!code)

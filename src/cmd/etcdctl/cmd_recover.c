@@ -52,7 +52,7 @@ struct recovery {
 };
 
 #define NOTE(self, ...) \
-    CHART_ADD((self)->arena, (self)->notes, remarks, arena_printf((self)->arena, __VA_ARGS__))
+    REPORT_ADD((self)->arena, (self)->notes, remarks, arena_printf((self)->arena, __VA_ARGS__))
 
 /* ── The operator's answers ─────────────────────────────────────────────────────────────────── */
 
@@ -65,11 +65,11 @@ static int read_file(struct recovery *self, const char *path)
     if (snapshot_file_glance(&file, path, self->arena, &reason).code ||
         snapshot_file_revision(&file, &source->revision).code || stat(path, &info) != 0)
         return ctl_fail(CTL_ERROR, "--from %s: %s", path, reason);
-    source->place = chart_text(self->arena, io_path_absolute(path, self->arena));
+    source->place = report_text(self->arena, io_path_absolute(path, self->arena));
     source->revision = MAX(source->revision, 1);
     source->time_ms = (uint64_t)(info.st_mtime * MS_PER_S);
     source->is_wanted = true;
-    CHART_ADD(self->arena, self->backups, sources, source);
+    REPORT_ADD(self->arena, self->backups, sources, source);
     return CTL_OK;
 }
 
@@ -94,7 +94,7 @@ static int take_wish(struct recovery *self)
         if (earlier && !moments)
             *facts->wish = *earlier;
         else
-            facts->wish->time = chart_text(self->arena, options->time);
+            facts->wish->time = report_text(self->arena, options->time);
         facts->wish->revision = moments ? options->revision : facts->wish->revision;
         facts->wish->timeline = options->timeline;
         facts->wish->is_file = options->file[0];
@@ -111,7 +111,7 @@ static int take_wish(struct recovery *self)
         facts->wish->keys = field_of_bytes(bytes_str(options->keys));
     }
     if (options->keep[0])
-        facts->keep = chart_text(self->arena, options->keep);
+        facts->keep = report_text(self->arena, options->keep);
     return options->file[0] ? read_file(self, options->file) : CTL_OK;
 }
 
@@ -119,9 +119,9 @@ static int take_wish(struct recovery *self)
 static void take_gone(struct recovery *self, const char *label)
 {
     Recoverpb__Host *host = RECOVER_NEW(self->arena, Host, host);
-    char *text = chart_text(self->arena, label);
+    char *text = report_text(self->arena, label);
     if (strstr(label, "://"))
-        CHART_ADD(self->arena, host, peer_urls, text);
+        REPORT_ADD(self->arena, host, peer_urls, text);
     else
         host->name = text;
     host->is_gone = true;
@@ -160,17 +160,18 @@ static void note_failed_link(struct recovery *self, const Doctorpb__Link *link)
 
 static int ask_endpoints(struct recovery *self)
 {
-    struct charts charts;
-    int code = doctor_examine(self->ctl, &charts);
+    struct reports reports;
+    int code = doctor_examine(self->ctl, &reports);
     uint64_t *ids = ARENA_ARRAY(self->arena, uint64_t, self->ctl->options.endpoints.count);
     self->invocation.reached_ids = ids;
-    for (size_t i = 0; !code && i < charts.count; i++) {
-        const Doctorpb__Chart *chart = charts.items[i];
-        facts_add_chart(self->facts, chart, self->arena);
-        for (size_t at = 0; chart->kind == DOCTORPB__KIND__CLIENT && at < chart->n_links; at++) {
-            if (chart->links[at]->is_given && chart->links[at]->outcome == DOCTORPB__OUTCOME__OPEN)
-                ids[self->invocation.reached_count++] = chart->links[at]->member_id;
-            note_failed_link(self, chart->links[at]);
+    for (size_t i = 0; !code && i < reports.count; i++) {
+        const Doctorpb__Chart *report = reports.items[i];
+        facts_add_report(self->facts, report, self->arena);
+        for (size_t at = 0; report->kind == DOCTORPB__KIND__CLIENT && at < report->n_links; at++) {
+            if (report->links[at]->is_given &&
+                report->links[at]->outcome == DOCTORPB__OUTCOME__OPEN)
+                ids[self->invocation.reached_count++] = report->links[at]->member_id;
+            note_failed_link(self, report->links[at]);
         }
     }
     return code;
@@ -217,7 +218,7 @@ static int gather(struct recovery *self)
     struct utsname names = {0};
     bool has_endpoints = flag_given(&ctl->flags, "endpoints") || ctl->options.discovery_srv[0];
     (void)uname(&names);
-    self->invocation.machine = chart_text(self->arena, names.nodename);
+    self->invocation.machine = report_text(self->arena, names.nodename);
     read_backups(self);
     int code = has_endpoints ? ask_endpoints(self) : CTL_OK;
     if (!code && !read_own_host(self, has_endpoints) && !has_endpoints)
@@ -238,9 +239,9 @@ static Recoverpb__Advice *advise(struct recovery *self)
     Recoverpb__Advice *advice = advice_make(self->facts, &self->invocation, self->arena);
     bool is_about_backups = strcmp(advice->situation, "cannot-tell") == 0 || self->options->time[0];
     for (size_t i = 0; is_about_backups && i < self->of_backups.n_remarks; i++)
-        CHART_ADD(self->arena, advice, remarks, self->of_backups.remarks[i]);
+        REPORT_ADD(self->arena, advice, remarks, self->of_backups.remarks[i]);
     for (size_t i = 0; i < self->notes->n_remarks; i++)
-        CHART_ADD(self->arena, advice, remarks, self->notes->remarks[i]);
+        REPORT_ADD(self->arena, advice, remarks, self->notes->remarks[i]);
     return advice;
 }
 

@@ -110,10 +110,10 @@ static void add_up(struct top *self)
 {
     struct arena *arena = &self->ctl->arena;
     Coraclepb__TopResponse *sum = &self->sum;
-    size_t room = 1, count = 0;
+    size_t capacity = 1, count = 0;
     for (unsigned i = 0; i < self->round.count; i++)
-        room += response_of(self, i) ? response_of(self, i)->n_rows : 0;
-    struct member_row *rows = ARENA_ARRAY(arena, struct member_row, room);
+        capacity += response_of(self, i) ? response_of(self, i)->n_rows : 0;
+    struct member_row *rows = ARENA_ARRAY(arena, struct member_row, capacity);
     coraclepb__top_response__init(sum);
     sum->total = ARENA_NEW(arena, Coraclepb__TopRow);
     coraclepb__top_row__init(sum->total);

@@ -18,8 +18,8 @@ const struct flag txn_flags[] = {
 static const char *line_read(struct ctl *ctl)
 {
     char *line = NULL;
-    size_t room = 0;
-    ssize_t len = getline(&line, &room, stdin);
+    size_t capacity = 0;
+    ssize_t len = getline(&line, &capacity, stdin);
     const char *text = NULL;
     if (len > 0 && line[len - 1] == '\n') {
         const char *from = line;
@@ -181,7 +181,7 @@ int command_run_txn(struct ctl *ctl, const void *options, struct strings args)
         code = ctl_client(ctl);
     if (code)
         return code;
-    ctl_tell_outages(ctl);
+    ctl_report_outages(ctl);
     const struct client_request request = {
         .method = &client_kv_txn,
         .message = &txn.base,

@@ -18,7 +18,7 @@
 struct watching {
     struct ctl *ctl;
     struct client_watch_stream *stream;
-    struct arena told; /* of one answer */
+    struct arena reported; /* of one answer */
     int code;
     bool over;
     bool interactive;
@@ -27,7 +27,7 @@ struct watching {
     struct io_job job;
     bool reading; /* the worker has the job */
     char *line;
-    size_t line_room;
+    size_t line_space;
 };
 
 /* One watch and what is run for its events; in ctl's arena. */
@@ -59,7 +59,7 @@ static void command_failed(struct strings command, const char *why)
 static bool command_run(struct watcher *self, int64_t revision, const Mvccpb__Event *event)
 {
     static const Mvccpb__KeyValue none = MVCCPB__KEY_VALUE__INIT;
-    struct arena *arena = &self->all->told;
+    struct arena *arena = &self->all->reported;
     const Mvccpb__KeyValue *kv = event->kv ? event->kv : &none;
     bool put = event->type == MVCCPB__EVENT__EVENT_TYPE__PUT;
     const char *const extra[] = {
@@ -78,7 +78,7 @@ static bool command_run(struct watcher *self, int64_t revision, const Mvccpb__Ev
     return why == NULL;
 }
 
-/* ---- what is told ----------------------------------------------------------------------- */
+/* ---- what is sent ----------------------------------------------------------------------- */
 
 static const char *cancel_text(struct ctl *ctl, const Etcdserverpb__WatchResponse *response)
 {
@@ -99,7 +99,7 @@ static bool is_progress(const Etcdserverpb__WatchResponse *response)
            response->compact_revision == 0 && response->header && response->header->revision != 0;
 }
 
-static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
+static void on_report(void *ctx, const Etcdserverpb__WatchResponse *response)
 {
     struct watcher *self = ctx;
     struct watching *all = self->all;
@@ -118,7 +118,7 @@ static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
     }
     int64_t revision = response->header ? response->header->revision : 0;
     for (size_t i = 0; i < response->n_events && self->args.command.count > 0; i++) {
-        arena_reset(&all->told);
+        arena_reset(&all->reported);
         if (!command_run(self, revision, response->events[i])) {
             end(all, CTL_ERROR);
             return;
@@ -153,7 +153,7 @@ static void watcher_start(struct watching *all, const struct watch_args *args)
         .start_revision = args->options.revision,
         .prev_kv = args->options.prev_kv,
         .progress_notify = args->options.progress_notify,
-        .told = on_told,
+        .reported = on_report,
         .ended = on_ended,
         .ctx = self,
     };
@@ -165,7 +165,7 @@ static void watcher_start(struct watching *all, const struct watch_args *args)
 static void work_read(struct io_job *job)
 {
     struct watching *self = LIST_ENTRY(job, struct watching, job);
-    ssize_t len = getline(&self->line, &self->line_room, stdin);
+    ssize_t len = getline(&self->line, &self->line_space, stdin);
     if (len > 0 && self->line[len - 1] == '\n') {
         self->line[len - 1] = 0;
         return;
@@ -247,8 +247,8 @@ int command_run_watch(struct ctl *ctl, const void *opaque, struct strings args)
     int code = ctl_client(ctl);
     if (code)
         return code;
-    ctl_tell_outages(ctl);
-    arena_init(&self.told, 4096);
+    ctl_report_outages(ctl);
+    arena_init(&self.reported, 4096);
     io_loop_refresh(ctl->loop);
     self.stream = client_watch_stream_new(ctl->client, true);
     if (options->interactive) {
@@ -260,7 +260,7 @@ int command_run_watch(struct ctl *ctl, const void *opaque, struct strings args)
         code = self.code;
     }
     client_watch_stream_free(self.stream);
-    arena_done(&self.told);
+    arena_done(&self.reported);
     free(self.line);
     return code;
 }

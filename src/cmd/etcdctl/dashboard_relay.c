@@ -6,7 +6,7 @@
  *
  * Of the browser's headers only Authorization passes. etcdctl's token never reaches the browser.
  *
- * The dashboard never moves to another member by itself. Charts, events and problems are each
+ * The dashboard never moves to another member by itself. Reports, events and problems are each
  * member's own. */
 #include "base/check.h"
 #include "base/clock.h"

@@ -41,11 +41,11 @@ static int cluster_endpoints(struct ctl *ctl, struct strings *ret_endpoints)
                         ctl_failure(ctl, request.method, request.endpoint, &result));
     const Etcdserverpb__MemberListResponse *list =
         (const Etcdserverpb__MemberListResponse *)result.response;
-    size_t room = 0;
+    size_t capacity = 0;
     unsigned count = 0;
     for (size_t i = 0; i < list->n_members; i++)
-        room += list->members[i]->n_clienturls;
-    const char **urls = ARENA_ARRAY(&ctl->arena, const char *, room);
+        capacity += list->members[i]->n_clienturls;
+    const char **urls = ARENA_ARRAY(&ctl->arena, const char *, capacity);
     for (size_t i = 0; i < list->n_members; i++)
         count += endpoint_urls_of(ctl, list->members[i], urls + count);
     *ret_endpoints = (struct strings){urls, count};
@@ -143,7 +143,7 @@ void endpoint_log_failure(struct endpoint_answer *answer, const struct client_me
     struct ctl *ctl = answer->round->ctl;
     const char *plain =
         unreachable_text(ctl->client, (int)answer->index, &answer->result, &ctl->arena);
-    answer->is_told = plain != NULL;
+    answer->is_reported = plain != NULL;
     if (plain)
         (void)ctl_fail(CTL_ERROR, "%s", plain);
     else

@@ -10,7 +10,7 @@ struct endpoint_answer {
     const char *endpoint;
     unsigned index;
     bool over;
-    bool is_told; /* a terminal has got a plain line, and needs no other about this failure */
+    bool is_reported; /* a terminal has got a plain line, and needs no other about this failure */
     struct client_result result;
     uint64_t begun_ns, took_ns;
     struct endpoint_round *round;

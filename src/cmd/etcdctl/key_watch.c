@@ -84,7 +84,7 @@ static void start(struct key_watch *self)
                                          .start_revision = self->reached + 1,
                                          .prev_kv = self->with_previous,
                                          .only_deletions = self->only_deletions,
-                                         .told = on_response,
+                                         .reported = on_response,
                                          .ended = on_ended,
                                          .ctx = self,
                                      });

@@ -227,7 +227,7 @@ static int batch_adapt(struct batch *self, struct key_writer *writer)
     } else if (self->count > 1 && is_too_large(result)) {
         lower(&writer->batch_bytes_max, self->bytes / 2);
     } else if (is_too_large(result)) {
-        /* A plain put has passed, but its condition needs room too. */
+        /* A plain put has passed, but its condition needs space too. */
         self->writes[0].key->action = KEY_TOO_LARGE;
     } else if (!says(result, ERR_LEASE_NOT_FOUND) || !drop_ended_leases(self, writer)) {
         ctl_log_failure(ctl, client_kv_txn.path, result);

@@ -109,16 +109,16 @@ const Coraclepb__HealthResponse *member_ask_health(struct ctl *ctl,
     struct client_result result = ask_at(ctl, status->url, &client_inspect_health, arena);
     if (result.status == GRPC_OK || result.status == GRPC_DEADLINE_EXCEEDED)
         return (const void *)result.response;
-    Doctorpb__Chart *chart = CHART_NEW(arena, Chart, chart);
-    chart->member_id = id;
+    Doctorpb__Chart *report = REPORT_NEW(arena, Chart, chart);
+    report->member_id = id;
     struct bytes page = client_metrics_fetch(status->url, ctl->tls, ctl_timeout_ms(ctl), arena);
     if (!page.len && result.status != GRPC_UNIMPLEMENTED)
         return NULL;
     result = ask_at(ctl, status->url, &client_maintenance_status, arena);
-    chart->is_leaderless = !result.response;
+    report->is_leaderless = !result.response;
     if (result.response)
-        adapter_read_status(chart, (const void *)result.response, arena);
-    return adapter_health(chart, page, list, arena);
+        adapter_read_status(report, (const void *)result.response, arena);
+    return adapter_health(report, page, list, arena);
 }
 
 /* The first reason stands. */

@@ -102,7 +102,7 @@ static struct client_result call(struct steps *self, const struct client_method 
 }
 
 /* Other forms than the simple one print a single answer, at the end. */
-static bool tells_steps(const struct steps *self)
+static bool reports_steps(const struct steps *self)
 {
     progress_end();
     return self->ctl->format == FORMAT_SIMPLE;
@@ -122,7 +122,7 @@ static int add_learner(struct steps *self)
         return call_failed(self, &result, "add the learner");
     const Etcdserverpb__MemberAddResponse *response = (const void *)result.response;
     self->new_id = response->member ? response->member->id : 0;
-    int code = tells_steps(self)
+    int code = reports_steps(self)
                    ? member_print_added(self->ctl, response, plan->name, plan->urls.text, true)
                    : CTL_OK;
     return code ? code
@@ -138,9 +138,9 @@ static int remove_old(struct steps *self)
     if (result.status != GRPC_OK)
         return call_failed(self, &result, "remove the old member");
     const Etcdserverpb__MemberRemoveResponse *response = (const void *)result.response;
-    int code = tells_steps(self) ? member_print_change(self->ctl, MEMBER_ANSWER(response),
-                                                       request.id, "removed from")
-                                 : CTL_OK;
+    int code = reports_steps(self) ? member_print_change(self->ctl, MEMBER_ANSWER(response),
+                                                         request.id, "removed from")
+                                   : CTL_OK;
     (void)fflush(stdout);
     return code ? code : WAITS;
 }

@@ -64,11 +64,11 @@ static int json_events(const Etcdserverpb__WatchResponse *response)
 /* Without what Go's client keeps for itself: the watch's id, the reason, the fragments. */
 static int protobuf_events(const Etcdserverpb__WatchResponse *response)
 {
-    Etcdserverpb__WatchResponse told = *response;
-    told.watch_id = 0;
-    told.cancel_reason = (char *)(uintptr_t)protobuf_c_empty_string;
-    told.fragment = false;
-    return print_protobuf(&told.base);
+    Etcdserverpb__WatchResponse reported = *response;
+    reported.watch_id = 0;
+    reported.cancel_reason = (char *)(uintptr_t)protobuf_c_empty_string;
+    reported.fragment = false;
+    return print_protobuf(&reported.base);
 }
 
 int print_watch(const struct ctl *ctl, ProtobufCBinaryData first,

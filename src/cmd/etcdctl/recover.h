@@ -1,7 +1,7 @@
 /* recover: names the next step of a recovery (recover/plan.h). */
 #pragma once
 
-#include "doctor/charts.h"
+#include "doctor/reports.h"
 #include "tool/command.h"
 
 struct recover_options {
@@ -13,6 +13,6 @@ struct recover_options {
 extern const struct flag recover_flags[];
 int command_run_recover(struct ctl *ctl, const void *options, struct strings args);
 
-/* Asks the endpoints, and the members that they list, as `etcdctl doctor` does. One of the charts
+/* Asks the endpoints, and the members that they list, as `etcdctl doctor` does. One of the reports
  * is the client's own, with its links. Returns an exit code. */
-int doctor_examine(struct ctl *ctl, struct charts *ret_charts);
+int doctor_examine(struct ctl *ctl, struct reports *ret_reports);

@@ -139,7 +139,7 @@ int session_begin(struct session *self, struct ctl *ctl, int64_t ttl_s)
     int code = ctl_client(ctl);
     if (code)
         return code;
-    ctl_tell_outages(ctl);
+    ctl_report_outages(ctl);
     if (!err_ok(io_loop_signal_add(ctl->loop, SIGINT, on_signal, self)) ||
         !err_ok(io_loop_signal_add(ctl->loop, SIGTERM, on_signal, self)))
         return ctl_fail(CTL_ERROR, "signals cannot be caught");
@@ -344,7 +344,7 @@ struct watched {
     bool ended; /* the watch is gone */
 };
 
-static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
+static void on_report(void *ctx, const Etcdserverpb__WatchResponse *response)
 {
     struct watched *self = ctx;
     for (size_t i = 0; i < response->n_events && !self->over; i++)
@@ -370,7 +370,7 @@ int session_watch(struct session *self, struct bytes key, struct bytes range_end
         .key = key,
         .range_end = range_end,
         .start_revision = revision,
-        .told = on_told,
+        .reported = on_report,
         .ended = on_ended,
         .ctx = &watched,
     };

@@ -20,7 +20,7 @@ const struct flag salvage_flags[] = {
 };
 #undef O
 
-static void tell_what_it_may_lack(const struct salvage_result *result)
+static void report_what_it_may_lack(const struct salvage_result *result)
 {
     if (result->newer_db)
         (void)fprintf(stderr, SALVAGE_NEWER_DB ".\n", result->newer_db);
@@ -76,6 +76,6 @@ int etcdutl_run_salvage(struct ctl *ctl, const void *opaque, struct strings args
         (void)printf("Wrote %s with revision %" PRId64 " (entry %" PRIu64 ") from %s\n",
                      salvage.file, result.revision, result.index, result.store_dir);
     (void)fflush(stdout);
-    tell_what_it_may_lack(&result);
+    report_what_it_may_lack(&result);
     return CTL_OK;
 }

@@ -22,7 +22,7 @@ enum {
 
 void flow_init(struct flow *self)
 {
-    *self = (struct flow){.store_room_bytes = SIZE_MAX};
+    *self = (struct flow){.store_space_bytes = SIZE_MAX};
     list_init(&self->arrived);
     list_init(&self->in_flight);
     flow_turns_init(&self->small, FLOW_SMALL_BYTES);
@@ -95,11 +95,11 @@ void flow_set_term(struct flow *self, uint64_t term)
 void flow_set_store_backlog(struct flow *self, size_t bytes, size_t bytes_max)
 {
     if (bytes < bytes_max / 2)
-        self->store_room_bytes = SIZE_MAX;
+        self->store_space_bytes = SIZE_MAX;
     else if (bytes + TRICKLE_BYTES < bytes_max)
-        self->store_room_bytes = bytes_max - bytes;
+        self->store_space_bytes = bytes_max - bytes;
     else
-        self->store_room_bytes = bytes < bytes_max + bytes_max / 4 ? TRICKLE_BYTES : 0;
+        self->store_space_bytes = bytes < bytes_max + bytes_max / 4 ? TRICKLE_BYTES : 0;
 }
 
 void flow_set_link_backlog(struct flow *self, enum flow_link link, size_t unsent_bytes)
@@ -131,15 +131,15 @@ static void hold(struct flow *self, struct flow_write *write, uint64_t now_ms)
     flow_turns_push(turns_of(self, write), write, false);
 }
 
-static size_t room_bytes(const struct flow *self, uint64_t now_ms)
+static size_t space_bytes(const struct flow *self, uint64_t now_ms)
 {
     size_t bytes = flow_window_bytes(&self->window, now_ms);
-    return MIN(now_ms < self->moved_ms + SILENCE_MS ? bytes : SIZE_MAX, self->store_room_bytes);
+    return MIN(now_ms < self->moved_ms + SILENCE_MS ? bytes : SIZE_MAX, self->store_space_bytes);
 }
 
 static bool passes(struct flow *self, const struct flow_write *write, uint64_t now_ms)
 {
-    size_t bytes = room_bytes(self, now_ms);
+    size_t bytes = space_bytes(self, now_ms);
     if (!flow_holds_any(self))
         return self->flight_bytes < bytes && (is_small(write) || !link_is_full(self, now_ms));
     return !flow_turns_has(&self->small, write->sender) &&
@@ -157,13 +157,13 @@ static struct flow_write *next_of(struct flow *self, struct flow_turns *turns, u
 
 static struct flow_write *next_held(struct flow *self, uint64_t now_ms)
 {
-    size_t small_room_bytes = self->store_room_bytes <= TRICKLE_BYTES
-                                  ? TRICKLE_BYTES / 4
-                                  : flow_window_bytes(&self->window, now_ms) / 2;
+    size_t small_space_bytes = self->store_space_bytes <= TRICKLE_BYTES
+                                   ? TRICKLE_BYTES / 4
+                                   : flow_window_bytes(&self->window, now_ms) / 2;
     struct flow_write *small = next_of(self, &self->small, now_ms);
-    if (small && self->small_flight_bytes < small_room_bytes)
+    if (small && self->small_flight_bytes < small_space_bytes)
         return small;
-    if (self->flight_bytes >= room_bytes(self, now_ms) || link_is_full(self, now_ms))
+    if (self->flight_bytes >= space_bytes(self, now_ms) || link_is_full(self, now_ms))
         return NULL;
     return flow_turns_oldest(&self->large) ? next_of(self, &self->large, now_ms) : small;
 }

@@ -1,9 +1,9 @@
 /* Decides when each write of one member is sent, so that overload hurts its sender.
  *
  *     arrived ──┬───────────────────────────────┬──> in flight ──> answered
- *               └── there is no room ────> held ┴──> refused
+ *               └── there is no space ────> held ┴──> refused
  *
- * 1. While the window (window.h), the store and the link have room, writes leave in their order,
+ * 1. While the window (window.h), the store and the link have space, writes leave in their order,
  *    and nothing is allocated. The link holds back only large writes.
  * 2. Held writes leave by turns of their senders (turns.h). Those in danger also leave by age:
  *    among hundreds of senders, an equal share is too little for a large write or a busy sender.
@@ -27,8 +27,8 @@ struct flow {
     struct flow_turns small, large;
     struct list in_flight; /* oldest first */
     size_t flight_bytes, small_flight_bytes, reserve_flight_bytes, away_bytes;
-    size_t store_room_bytes; /* a second bound on the bytes in flight */
-    size_t unsent_bytes;     /* as last set, plus the writes that were sent since */
+    size_t store_space_bytes; /* a second bound on the bytes in flight */
+    size_t unsent_bytes;      /* as last set, plus the writes that were sent since */
     enum flow_link link;
     uint64_t term;
     uint64_t answered_ms;
@@ -46,7 +46,7 @@ void flow_add(struct flow *self, struct flow_write *write);
 void flow_put_back(struct flow *self, struct flow_write *write);
 /* Idempotent. */
 void flow_remove(struct flow *self, struct flow_write *write);
-/* Writes that were sent in another term may be lost, so they free their room. */
+/* Writes that were sent in another term may be lost, so they free their space. */
 void flow_set_term(struct flow *self, uint64_t term);
 /* Changes that the store has not written yet. From bytes_max on, writes only trickle. */
 void flow_set_store_backlog(struct flow *self, size_t bytes, size_t bytes_max);
@@ -59,7 +59,7 @@ struct flow_write *flow_next(struct flow *self, uint64_t now_ms);
 void flow_sent(struct flow *self, struct flow_write *write, uint64_t now_ms);
 /* The leader has sent the write's entry to this member. Idempotent. */
 void flow_returned(struct flow *self, struct flow_write *write);
-/* Removes the write. Those that were sent before it count as lost, and free their room too. */
+/* Removes the write. Those that were sent before it count as lost, and free their space too. */
 void flow_answered(struct flow *self, struct flow_write *write, uint64_t now_ms);
 /* Removes a write that has timed out, was cancelled, or has failed in another way. */
 void flow_failed(struct flow *self, struct flow_write *write, uint64_t now_ms);

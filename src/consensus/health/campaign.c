@@ -18,13 +18,13 @@ enum {
     HASTE_MORE_HEARTBEATS = 3,
 };
 
-void campaign_init(struct campaign *self, const struct judge *judge, uint64_t alone_wait_ms)
+void campaign_init(struct campaign *self, const struct tracker *tracker, uint64_t alone_wait_ms)
 {
-    uint64_t now_ms = judge_now_ms(judge);
+    uint64_t now_ms = tracker_now_ms(tracker);
     *self = (struct campaign){
-        .judge = judge, .start_ms = now_ms, .alone_after_ms = now_ms + alone_wait_ms};
+        .tracker = tracker, .start_ms = now_ms, .alone_after_ms = now_ms + alone_wait_ms};
     /* After a bootstrap or a restore all logs are equal, and of term 1. */
-    self->awaits_all = raft_term(judge->raft) > 1;
+    self->awaits_all = raft_term(tracker->raft) > 1;
 }
 
 void campaign_tick(struct campaign *self)
@@ -34,19 +34,20 @@ void campaign_tick(struct campaign *self)
 
 bool campaign_hears_leader(const struct campaign *self)
 {
-    return self->state == CAMPAIGN_FOLLOWING && self->leader == raft_leader(self->judge->raft) &&
-           judge_now_ms(self->judge) <=
-               self->heard_ms + judge_heartbeats_ms(self->judge, JUDGE_HEARD_HEARTBEATS);
+    return self->state == CAMPAIGN_FOLLOWING && self->leader == raft_leader(self->tracker->raft) &&
+           tracker_now_ms(self->tracker) <=
+               self->heard_ms + tracker_heartbeats_ms(self->tracker, TRACKER_HEARD_HEARTBEATS);
 }
 
 unsigned campaign_rank(const struct campaign *self, uint64_t except, uint64_t nor)
 {
-    const struct judge *judge = self->judge;
-    const struct raft_id_set *voters = &raft_conf(judge->raft)->voters;
+    const struct tracker *tracker = self->tracker;
+    const struct raft_id_set *voters = &raft_conf(tracker->raft)->voters;
     unsigned rank = 0;
-    for (uint32_t i = 0; i < voters->count && voters->ids[i] < judge->member_id; i++) {
+    for (uint32_t i = 0; i < voters->count && voters->ids[i] < tracker->member_id; i++) {
         uint64_t id = voters->ids[i];
-        rank += id != except && id != nor && judge_connected_since(judge, id, judge_now_ms(judge));
+        rank += id != except && id != nor &&
+                tracker_connected_since(tracker, id, tracker_now_ms(tracker));
     }
     return rank;
 }
@@ -55,73 +56,74 @@ unsigned campaign_rank(const struct campaign *self, uint64_t except, uint64_t no
  * and if a quorum is connected an existing leader would be heard within two ticks. */
 static void hasten_first_election(struct campaign *self)
 {
-    const struct judge *judge = self->judge;
-    uint64_t now_ms = judge_now_ms(judge);
-    if (self->first_hastened || raft_leader(judge->raft) != RAFT_NONE)
+    const struct tracker *tracker = self->tracker;
+    uint64_t now_ms = tracker_now_ms(tracker);
+    if (self->first_hastened || raft_leader(tracker->raft) != RAFT_NONE)
         return;
-    const struct raft_conf_state *conf = raft_conf(judge->raft);
-    if (!raft_id_set_has(&conf->voters, judge->member_id))
+    const struct raft_conf_state *conf = raft_conf(tracker->raft);
+    if (!raft_id_set_has(&conf->voters, tracker->member_id))
         return;
     if (conf->voters.count == 1 && conf->voters_outgoing.count == 0) {
         if (now_ms < self->alone_after_ms)
             return;
         self->first_hastened = true;
-        raft_campaign(judge->raft);
+        raft_campaign(tracker->raft);
         return;
     }
     if (now_ms > self->start_ms + FAST_START_MS || self->leader != RAFT_NONE) {
         self->first_hastened = true;
         return;
     }
-    if (!judge_quorum_connected_since(judge, now_ms))
+    if (!tracker_quorum_connected_since(tracker, now_ms))
         return;
     self->first_hastened = true;
-    for (unsigned i = 0; i + 2 < judge->election_ticks; i++)
-        raft_tick(judge->raft);
+    for (unsigned i = 0; i + 2 < tracker->election_ticks; i++)
+        raft_tick(tracker->raft);
 }
 
 /* An answer to a pre-vote waits for the sender's log. A voter that was rolled back grants none, but
  * it may hold committed entries that all others lack. */
 static bool is_worth_awaiting(const struct campaign *self, uint64_t id)
 {
-    const struct judge *judge = self->judge;
-    unsigned troubles = judge_troubles_of_peer(judge, id);
-    return judge_connected_since(judge, id, judge_now_ms(judge)) &&
+    const struct tracker *tracker = self->tracker;
+    unsigned troubles = tracker_troubles_of_peer(tracker, id);
+    return tracker_connected_since(tracker, id, tracker_now_ms(tracker)) &&
            !(troubles & (TROUBLE_DISK_FULL | TROUBLE_LOG_STALLED)) &&
            !((troubles & TROUBLE_ROLLED_BACK) && raft_id_set_has(&self->not_ahead, id));
 }
 
 static void note_pre_vote_answer(struct campaign *self, const struct raft_message *answer)
 {
-    struct raft *raft = self->judge->raft;
+    struct raft *raft = self->tracker->raft;
     raft_id_set_remove(&self->not_ahead, answer->from);
     if (answer->commit > raft_commit(raft) &&
         raft_term_at(raft, answer->commit) != raft_vote_commit_term(answer))
-        self->outdone_ms = judge_now_ms(self->judge);
+        self->outdone_ms = tracker_now_ms(self->tracker);
     else if (!raft_id_set_add(&self->not_ahead, answer->from))
         self->not_ahead.count = 0; /* it is full of former voters */
 }
 
 static void await_voters(struct campaign *self)
 {
-    const struct judge *judge = self->judge;
-    const struct raft_id_set *voters = &raft_conf(judge->raft)->voters;
-    uint64_t now_ms = judge_now_ms(judge);
+    const struct tracker *tracker = self->tracker;
+    const struct raft_id_set *voters = &raft_conf(tracker->raft)->voters;
+    uint64_t now_ms = tracker_now_ms(tracker);
     struct raft_id_set awaited = {0};
-    self->awaits_all = raft_leader(judge->raft) == RAFT_NONE;
-    self->quorum_ms = judge_quorum_connected_since(judge, now_ms) ? self->quorum_ms ?: now_ms : 0;
+    self->awaits_all = raft_leader(tracker->raft) == RAFT_NONE;
+    self->quorum_ms =
+        tracker_quorum_connected_since(tracker, now_ms) ? self->quorum_ms ?: now_ms : 0;
     uint64_t begin_ms = self->quorum_ms ?: self->start_ms;
     uint64_t end_ms = (begin_ms > self->outdone_ms ? begin_ms : self->outdone_ms) +
-                      AWAIT_CONNECTED_ELECTIONS * judge_election_ms(judge);
+                      AWAIT_CONNECTED_ELECTIONS * tracker_election_ms(tracker);
     /* Members take turns, or those that have waited together would split the vote. */
-    begin_ms += judge_heartbeats_ms(judge, campaign_rank(self, RAFT_NONE, RAFT_NONE));
+    begin_ms += tracker_heartbeats_ms(tracker, campaign_rank(self, RAFT_NONE, RAFT_NONE));
     for (uint32_t i = 0; self->awaits_all && i < voters->count; i++) {
         uint64_t id = voters->ids[i];
-        if (id != judge->member_id && (now_ms < begin_ms + AWAIT_ABSENT_MS ||
-                                       (now_ms < end_ms && is_worth_awaiting(self, id))))
+        if (id != tracker->member_id && (now_ms < begin_ms + AWAIT_ABSENT_MS ||
+                                         (now_ms < end_ms && is_worth_awaiting(self, id))))
             awaited.ids[awaited.count++] = id;
     }
-    raft_await_pre_votes(judge->raft, &awaited);
+    raft_await_pre_votes(tracker->raft, &awaited);
 }
 
 /* --- a missing leader -------------------------------------------------------------------- */
@@ -129,7 +131,7 @@ static void await_voters(struct campaign *self)
 /* Between two voters' turns. A longer heartbeat interval means a slower network. */
 static uint64_t turn_ms(const struct campaign *self)
 {
-    uint64_t scaled_ms = judge_heartbeats_ms(self->judge, TURN_PERCENT) / 100;
+    uint64_t scaled_ms = tracker_heartbeats_ms(self->tracker, TURN_PERCENT) / 100;
     return scaled_ms > TURN_MS_MIN ? scaled_ms : TURN_MS_MIN;
 }
 
@@ -137,53 +139,54 @@ static uint64_t turn_ms(const struct campaign *self)
  * wait for two syncs: the one under way, and its own. */
 static uint64_t answer_ms(const struct campaign *self)
 {
-    const struct judge *judge = self->judge;
-    uint64_t ms = 2 * judge->log.sync_ms + judge_quorum_round_trip_us(judge, 0) / US_PER_MS;
-    return ms < judge_election_ms(judge) ? ms : judge_election_ms(judge);
+    const struct tracker *tracker = self->tracker;
+    uint64_t ms = 2 * tracker->log.sync_ms + tracker_quorum_round_trip_us(tracker, 0) / US_PER_MS;
+    return ms < tracker_election_ms(tracker) ? ms : tracker_election_ms(tracker);
 }
 
 /* Nearly every haste succeeds in this part. Afterwards pre-votes are repeated slowly, and nobody
  * waits any longer for a candidate that evidently cannot win. */
 static bool haste_is_young(const struct campaign *self)
 {
-    return judge_now_ms(self->judge) <
-           self->begin_ms + judge_election_ms(self->judge) / 3 + answer_ms(self);
+    return tracker_now_ms(self->tracker) <
+           self->begin_ms + tracker_election_ms(self->tracker) / 3 + answer_ms(self);
 }
 
 /* A little longer than an election timeout. By then members of etcd answer pre-votes too, and
  * members that still hear the leader have seen enough to suspect a cut link (links.h). */
 static uint64_t haste_end_ms(const struct campaign *self)
 {
-    return self->begin_ms + judge_election_ms(self->judge) +
-           judge_heartbeats_ms(self->judge, HASTE_MORE_HEARTBEATS);
+    return self->begin_ms + tracker_election_ms(self->tracker) +
+           tracker_heartbeats_ms(self->tracker, HASTE_MORE_HEARTBEATS);
 }
 
 static void wait_for_turn(struct campaign *self, uint64_t first_turn_ms)
 {
-    self->term = raft_term(self->judge->raft);
+    self->term = raft_term(self->tracker->raft);
     self->next_ms = first_turn_ms + campaign_rank(self, self->leader, RAFT_NONE) * turn_ms(self);
 }
 
 static bool haste_is_wanted(const struct campaign *self)
 {
-    return self->judge->fast_failover && (self->judge->pre_vote || BUG(haste_without_pre_vote));
+    return self->tracker->fast_failover && (self->tracker->pre_vote || BUG(haste_without_pre_vote));
 }
 
 /* A learner never campaigns, so nothing else would make a read replica forget a lost leader. */
 static bool may_hasten(const struct campaign *self)
 {
-    return self->state == CAMPAIGN_FOLLOWING && self->leader_term == raft_term(self->judge->raft) &&
+    return self->state == CAMPAIGN_FOLLOWING &&
+           self->leader_term == raft_term(self->tracker->raft) &&
            (haste_is_wanted(self) ||
-            !raft_conf_state_is_voter(raft_conf(self->judge->raft), self->judge->member_id));
+            !raft_conf_state_is_voter(raft_conf(self->tracker->raft), self->tracker->member_id));
 }
 
 static void begin_haste(struct campaign *self, const char *reason)
 {
-    uint64_t now_ms = judge_now_ms(self->judge);
-    judge_say(self->judge, "gives up on the leader %" PRIx64 ": %s", self->leader, reason);
+    uint64_t now_ms = tracker_now_ms(self->tracker);
+    tracker_say(self->tracker, "gives up on the leader %" PRIx64 ": %s", self->leader, reason);
     self->state = CAMPAIGN_HASTE;
     self->begin_ms = now_ms;
-    raft_forget_leader(self->judge->raft);
+    raft_forget_leader(self->tracker->raft);
     wait_for_turn(self, now_ms);
 }
 
@@ -198,24 +201,26 @@ void campaign_peer_gone(struct campaign *self, uint64_t id)
  * time. Model: early_elections.pml. */
 static uint64_t silence_end_ms(const struct campaign *self)
 {
-    if (!may_hasten(self) || self->tick_count + 1 < self->heard_tick + self->judge->election_ticks)
+    if (!may_hasten(self) ||
+        self->tick_count + 1 < self->heard_tick + self->tracker->election_ticks)
         return UINT64_MAX;
-    return self->heard_ms + judge_election_ms(self->judge);
+    return self->heard_ms + tracker_election_ms(self->tracker);
 }
 
 /* Rule 4. */
 static void give_way(struct campaign *self, const struct raft_message *pre_vote)
 {
-    const struct judge *judge = self->judge;
-    int order = raft_compare_log(judge->raft, pre_vote);
-    if (order > 0 || pre_vote->term <= raft_term(judge->raft))
+    const struct tracker *tracker = self->tracker;
+    int order = raft_compare_log(tracker->raft, pre_vote);
+    if (order > 0 || pre_vote->term <= raft_term(tracker->raft))
         return;
-    if (order < 0 || pre_vote->from < judge->member_id)
-        raft_withdraw(judge->raft);
-    if (raft_role(judge->raft) == RAFT_PRE_CANDIDATE)
+    if (order < 0 || pre_vote->from < tracker->member_id)
+        raft_withdraw(tracker->raft);
+    if (raft_role(tracker->raft) == RAFT_PRE_CANDIDATE)
         return; /* the other one withdraws */
     /* Its request for votes follows once it has our answer. */
-    uint64_t later_ms = judge_now_ms(judge) + judge->heartbeat_ms + turn_ms(self) + answer_ms(self);
+    uint64_t later_ms =
+        tracker_now_ms(tracker) + tracker->heartbeat_ms + turn_ms(self) + answer_ms(self);
     if (self->next_ms < later_ms)
         self->next_ms = later_ms;
 }
@@ -223,16 +228,16 @@ static void give_way(struct campaign *self, const struct raft_message *pre_vote)
 /* Rule 7. */
 bool campaign_passes_over(const struct campaign *self, const struct raft_message *message)
 {
-    const struct judge *judge = self->judge;
+    const struct tracker *tracker = self->tracker;
     return message->type == RAFT_MSG_PRE_VOTE && self->state == CAMPAIGN_HASTE &&
-           haste_is_young(self) && !judge_can_dial(judge, message->from) && judge_may_lead(judge) &&
-           raft_compare_log(judge->raft, message) >= 0;
+           haste_is_young(self) && !tracker_can_dial(tracker, message->from) &&
+           tracker_may_lead(tracker) && raft_compare_log(tracker->raft, message) >= 0;
 }
 
 /* Rule 6. */
 static void note_vote(struct campaign *self, const struct raft_message *message)
 {
-    const struct raft *raft = self->judge->raft;
+    const struct raft *raft = self->tracker->raft;
     if (message->term != raft_term(raft))
         return;
     if (message->type == RAFT_MSG_VOTE && self->candidate_term != message->term &&
@@ -246,12 +251,12 @@ static void note_vote(struct campaign *self, const struct raft_message *message)
 
 static bool has_sole_candidate(const struct campaign *self)
 {
-    const struct judge *judge = self->judge;
-    uint64_t term = raft_term(judge->raft);
+    const struct tracker *tracker = self->tracker;
+    uint64_t term = raft_term(tracker->raft);
     return term > self->leader_term && self->contested_term != term &&
-           (raft_role(judge->raft) == RAFT_CANDIDATE ||
+           (raft_role(tracker->raft) == RAFT_CANDIDATE ||
             (self->candidate_term == term &&
-             judge_connected_since(judge, self->candidate, judge_now_ms(judge))));
+             tracker_connected_since(tracker, self->candidate, tracker_now_ms(tracker))));
 }
 
 void campaign_heard(struct campaign *self, const struct raft_message *message)
@@ -263,45 +268,45 @@ void campaign_heard(struct campaign *self, const struct raft_message *message)
     if (message->type == RAFT_MSG_PRE_VOTE && self->state == CAMPAIGN_HASTE && haste_is_young(self))
         give_way(self, message);
     if ((message->type != RAFT_MSG_HEARTBEAT && message->type != RAFT_MSG_APP) ||
-        message->term != raft_term(self->judge->raft) ||
-        message->from != raft_leader(self->judge->raft))
+        message->term != raft_term(self->tracker->raft) ||
+        message->from != raft_leader(self->tracker->raft))
         return;
     self->state = CAMPAIGN_FOLLOWING;
     self->leader = message->from;
     self->leader_term = message->term;
-    self->heard_ms = judge_now_ms(self->judge);
+    self->heard_ms = tracker_now_ms(self->tracker);
     self->heard_tick = self->tick_count;
 }
 
 /* A learner begins a haste under any settings, and may be promoted during it. */
 static void take_turn(struct campaign *self)
 {
-    const struct judge *judge = self->judge;
+    const struct tracker *tracker = self->tracker;
     if (BUG(haste_skips_pre_vote)) {
         const struct raft_message order = {.type = RAFT_MSG_TIMEOUT_NOW,
-                                           .to = judge->member_id,
+                                           .to = tracker->member_id,
                                            .from = self->leader,
-                                           .term = raft_term(judge->raft)};
-        (void)raft_step(judge->raft, &order);
-    } else if (haste_is_wanted(self) && judge_may_lead(judge) && !has_sole_candidate(self)) {
-        raft_campaign(judge->raft);
+                                           .term = raft_term(tracker->raft)};
+        (void)raft_step(tracker->raft, &order);
+    } else if (haste_is_wanted(self) && tracker_may_lead(tracker) && !has_sole_candidate(self)) {
+        raft_campaign(tracker->raft);
     }
-    self->next_ms = judge_now_ms(judge) +
-                    (haste_is_young(self) ? REPEAT_TURNS * turn_ms(self) : judge->heartbeat_ms);
+    self->next_ms = tracker_now_ms(tracker) +
+                    (haste_is_young(self) ? REPEAT_TURNS * turn_ms(self) : tracker->heartbeat_ms);
 }
 
 static void run_haste(struct campaign *self)
 {
-    const struct judge *judge = self->judge;
-    uint64_t now_ms = judge_now_ms(judge);
-    uint64_t terms = raft_term(judge->raft) - self->leader_term;
-    if (raft_leader(judge->raft) != RAFT_NONE || now_ms >= haste_end_ms(self) ||
+    const struct tracker *tracker = self->tracker;
+    uint64_t now_ms = tracker_now_ms(tracker);
+    uint64_t terms = raft_term(tracker->raft) - self->leader_term;
+    if (raft_leader(tracker->raft) != RAFT_NONE || now_ms >= haste_end_ms(self) ||
         terms > HASTE_TERMS_MAX) {
         self->state = CAMPAIGN_IDLE;
-    } else if (self->term != raft_term(judge->raft)) {
+    } else if (self->term != raft_term(tracker->raft)) {
         /* An election is under way, and its votes wait for disks. A new campaign would end it, so
          * try again only when the vote must have been split. */
-        wait_for_turn(self, now_ms + terms * judge_heartbeats_ms(judge, SPLIT_HEARTBEATS) +
+        wait_for_turn(self, now_ms + terms * tracker_heartbeats_ms(tracker, SPLIT_HEARTBEATS) +
                                 answer_ms(self));
     } else if (now_ms >= self->next_ms) {
         take_turn(self);
@@ -314,7 +319,7 @@ void campaign_run(struct campaign *self, bool has_replayed)
         await_voters(self);
     if (has_replayed)
         hasten_first_election(self);
-    if (judge_now_ms(self->judge) >= silence_end_ms(self))
+    if (tracker_now_ms(self->tracker) >= silence_end_ms(self))
         begin_haste(self, "it has been silent for an election timeout");
     if (self->state == CAMPAIGN_HASTE)
         run_haste(self);

@@ -35,17 +35,17 @@
  * Thread: one at a time. */
 #pragma once
 
-#include "health/judge.h"
+#include "health/tracker.h"
 
 struct campaign {
-    const struct judge *judge;
+    const struct tracker *tracker;
     uint64_t start_ms, tick_count;
     enum { CAMPAIGN_IDLE, CAMPAIGN_FOLLOWING, CAMPAIGN_HASTE } state;
     bool first_hastened;
     bool awaits_all;               /* in the first election after a restart */
     uint64_t quorum_ms;            /* since when a quorum is connected for it; 0: none is */
-    uint64_t outdone_ms;           /* when a voter last told of committed entries that we lack */
-    struct raft_id_set not_ahead;  /* the voters that have answered, and told of none */
+    uint64_t outdone_ms;           /* when a voter last reported committed entries that we lack */
+    struct raft_id_set not_ahead;  /* the voters that have answered, and notified of none */
     uint64_t alone_after_ms;       /* a lone voter's first election is not hastened before */
     uint64_t leader, leader_term;  /* that was heard last, */
     uint64_t heard_ms, heard_tick; /* and when */
@@ -56,8 +56,8 @@ struct campaign {
     uint64_t contested_term;            /* the last with a rival or a rejection */
 };
 
-/* Borrows the judge. A lone voter's first election is hastened only after alone_wait_ms. */
-void campaign_init(struct campaign *self, const struct judge *judge, uint64_t alone_wait_ms);
+/* Borrows the tracker. A lone voter's first election is hastened only after alone_wait_ms. */
+void campaign_init(struct campaign *self, const struct tracker *tracker, uint64_t alone_wait_ms);
 void campaign_tick(struct campaign *self);
 /* True for a message that must be dropped (rule 7). */
 bool campaign_passes_over(const struct campaign *self, const struct raft_message *message);

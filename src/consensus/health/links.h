@@ -25,7 +25,7 @@
 #include "health/campaign.h"
 
 struct links {
-    struct judge *judge;
+    struct tracker *tracker;
     const struct campaign *campaign;
     bool wants_probes;
     bool leader_is_etcd; /* or an early release of ours */
@@ -50,7 +50,7 @@ struct links {
 };
 
 /* Borrows both. */
-void links_init(struct links *self, struct judge *judge, const struct campaign *campaign);
+void links_init(struct links *self, struct tracker *tracker, const struct campaign *campaign);
 /* True for a request to lead that is needless or comes during a pause. It must be dropped. */
 bool links_refuse(const struct links *self, const struct raft_message *message);
 /* Raft has taken this message. */

@@ -19,7 +19,7 @@ struct health_member {
     bool is_voter;
     /* For health_check_strictly alone. */
     bool has_started; /* it has published its name */
-    bool is_settled;  /* it has been connected for a while, or is the member that judges */
+    bool is_settled;  /* it has been connected for a while, or is the member that checks */
 };
 
 struct health_cluster {

@@ -17,7 +17,7 @@
  * message and its deadline. If the sample keeps coming back, the client is stuck, and its calls
  * wait. Now and then one more is declined. If that one stays away, the client has found a member.
  *
- * Equal calls without a deadline look like repeats. They then wait as with etcd, and are judged
+ * Equal calls without a deadline look like repeats. They then wait as with etcd, and are checked
  * apart from the calls that have a deadline to miss.
  *
  * Thread: one at a time.

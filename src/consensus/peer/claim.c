@@ -59,13 +59,14 @@ err claim_read(const struct http_header *headers, size_t count, struct arena *ar
 
 err claim_refusal_read(unsigned status, struct bytes body)
 {
-    const err told[] = {ERR_MEMBER_NOT_FOUND,      ERR_PEER_URL_EXIST,      ERR_MEMBER_CONNECTED,
-                        ERR_MEMBER_ELSEWHERE,      ERR_PEER_UNCERTIFIED,    ERR_TOO_MANY_LEARNERS,
-                        ERR_LEARNER_LIMITS_DIFFER, ERR_CLUSTER_ID_MISMATCH, ERR_NOT_CAPABLE};
+    const err reported[] = {
+        ERR_MEMBER_NOT_FOUND,      ERR_PEER_URL_EXIST,      ERR_MEMBER_CONNECTED,
+        ERR_MEMBER_ELSEWHERE,      ERR_PEER_UNCERTIFIED,    ERR_TOO_MANY_LEARNERS,
+        ERR_LEARNER_LIMITS_DIFFER, ERR_CLUSTER_ID_MISMATCH, ERR_NOT_CAPABLE};
     if (status != 412)
         return ERR_UNSUPPORTED;
-    for (size_t i = 0; i < COUNT(told); i++)
-        if (bytes_has_prefix(body, bytes_str(err_text(told[i]))))
-            return told[i];
+    for (size_t i = 0; i < COUNT(reported); i++)
+        if (bytes_has_prefix(body, bytes_str(err_text(reported[i]))))
+            return reported[i];
     return ERR_UNHEALTHY; /* the barrier or the proposal has found no majority */
 }

@@ -22,7 +22,7 @@ struct claim_served {
     struct arena arena;
     struct peer_request call_back;
     struct io_timer timer; /* the replica takes no event while its replies are handed out */
-    bool is_judged;        /* the barrier has passed */
+    bool is_checked;       /* the barrier has passed */
 };
 
 static void claim_served_free(struct claim_served *self)
@@ -78,10 +78,10 @@ static void call_back(struct claim_served *self)
 
 /* ---- Requests and replies --------------------------------------------------------------- */
 
-static void judge(void *ctx)
+static void check(void *ctx)
 {
     struct claim_served *self = ctx;
-    self->is_judged = true;
+    self->is_checked = true;
     self->peers->handler.replacement_asked(self->peers->ctx, self->served.number, &self->claim);
 }
 
@@ -91,7 +91,7 @@ static void begin(struct peers *peers, const struct peer_conn *conn, struct http
     CHECK(self);
     self->peers = peers;
     arena_init(&self->arena, 1024);
-    io_timer_init(&self->timer, judge, self);
+    io_timer_init(&self->timer, check, self);
     served_keep(&peers->claims, &self->served, exchange);
     size_t count;
     const struct http_header *headers = http_exchange_headers(exchange, &count);
@@ -125,7 +125,7 @@ bool peer_claims_reply(struct peers *self, uint64_t number, err error)
         struct claim_served *kept = LIST_ENTRY(node, struct claim_served, served.node);
         if (kept->served.number != number)
             continue;
-        if (error.code || kept->is_judged || !kept->served.exchange)
+        if (error.code || kept->is_checked || !kept->served.exchange)
             finish(kept, error);
         else
             io_loop_timer_after(self->loop, &kept->timer, 0);

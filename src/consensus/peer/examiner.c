@@ -19,7 +19,7 @@ static const struct {
     enum survey_depth depth;
 } purposes[PURPOSES] = {[FOR_PAGE] = {16, SURVEY_LINKS},
                         [FOR_CALL] = {4, SURVEY_DEEP},
-                        [FOR_GREETING] = {MEMBERS_MAX, SURVEY_CHARTS}};
+                        [FOR_GREETING] = {MEMBERS_MAX, SURVEY_REPORTS}};
 
 struct examination {
     struct list node;
@@ -27,7 +27,7 @@ struct examination {
     struct peer_examiner_config config;
     enum purpose purpose;
     struct arena arena;
-    Doctorpb__Chart *chart;
+    Doctorpb__Chart *report;
     struct io_job job;
     struct survey *survey; /* NULL: a worker has it */
     uint64_t page_number;
@@ -44,15 +44,15 @@ struct peer_examiner {
 
 static Doctorpb__Chart *describe(struct peer_examiner *self, struct arena *arena)
 {
-    Doctorpb__Chart *chart = self->config.describe(self->config.ctx, arena);
-    chart->now_ns = (int64_t)clock_wall_ns();
-    return chart;
+    Doctorpb__Chart *report = self->config.describe(self->config.ctx, arena);
+    report->now_ns = (int64_t)clock_wall_ns();
+    return report;
 }
 
-static void respond(struct http_exchange *exchange, const Doctorpb__Chart *chart)
+static void respond(struct http_exchange *exchange, const Doctorpb__Chart *report)
 {
-    struct buf AUTO(buf_done) page = {.limit = CHART_BYTES_MAX};
-    if (err_ok(wire_json_write(&chart->base, WIRE_JSON_GATEWAY, &page)) &&
+    struct buf AUTO(buf_done) page = {.limit = REPORT_BYTES_MAX};
+    if (err_ok(wire_json_write(&report->base, WIRE_JSON_GATEWAY, &page)) &&
         err_ok(buf_append(&page, BYTES_LIT("\n"))))
         http_response(exchange, 200, "application/json", buf_bytes(&page));
     else
@@ -72,7 +72,7 @@ static struct examination *examination_new(struct peer_examiner *examiner, enum 
     self->config = examiner->config;
     self->purpose = purpose;
     arena_init(&self->arena, ARENA_BLOCK_BYTES);
-    self->chart = describe(examiner, &self->arena);
+    self->report = describe(examiner, &self->arena);
     list_push(&examiner->examinations, &self->node);
     examiner->counts[purpose]++;
     return self;
@@ -93,12 +93,12 @@ static void conclude(struct examination *self, const struct survey_result *resul
     if (self->purpose == FOR_CALL) {
         self->done(self->ctx, result);
     } else if (self->purpose == FOR_GREETING) {
-        if (result && result->n_charts > 1)
-            self->config.greeted(self->config.ctx, self->chart, result->charts[1]);
+        if (result && result->n_reports > 1)
+            self->config.greeted(self->config.ctx, self->report, result->reports[1]);
     } else {
         struct served *page = served_take(&examiner->pages, self->page_number);
         if (page->exchange && result)
-            respond(page->exchange, self->chart);
+            respond(page->exchange, self->report);
         else if (page->exchange)
             http_exchange_abort(page->exchange);
         free(page);
@@ -108,7 +108,7 @@ static void conclude(struct examination *self, const struct survey_result *resul
 static void on_surveyed(void *ctx, const struct survey_result *result)
 {
     struct examination *self = ctx;
-    self->chart->is_examined = true;
+    self->report->is_examined = true;
     conclude(self, result);
     examination_free(self);
 }
@@ -117,7 +117,7 @@ static void start_survey(struct examination *self)
 {
     self->survey = survey_start(&(struct survey_config){.net = self->config.net,
                                                         .arena = &self->arena,
-                                                        .chart = self->chart,
+                                                        .report = self->report,
                                                         .depth = purposes[self->purpose].depth,
                                                         .done = on_surveyed,
                                                         .ctx = self});
@@ -126,7 +126,7 @@ static void start_survey(struct examination *self)
 static void look_at_disks(struct io_job *job)
 {
     struct examination *self = LIST_ENTRY(job, struct examination, job);
-    self->config.add_disks(self->config.ctx, self->chart, &self->arena);
+    self->config.add_disks(self->config.ctx, self->report, &self->arena);
 }
 
 static void on_disks(struct io_job *job)
@@ -147,7 +147,7 @@ static void start_with_disks(struct examination *self)
 
 /* ── Questions ──────────────────────────────────────────────────────────────────────────────── */
 
-static void serve_chart(struct peer_examiner *self, struct http_exchange *exchange)
+static void serve_report(struct peer_examiner *self, struct http_exchange *exchange)
 {
     struct arena AUTO(arena_done) arena;
     arena_init(&arena, ARENA_BLOCK_BYTES);
@@ -171,8 +171,8 @@ static void serve_links(struct peer_examiner *self, struct http_exchange *exchan
 bool peer_examiner_serve(struct peer_examiner *self, struct http_exchange *exchange,
                          struct bytes path)
 {
-    bool with_links = bytes_equal(path, BYTES_LIT(CHART_LINKS_PATH));
-    if (!with_links && !bytes_equal(path, BYTES_LIT(CHART_PATH)))
+    bool with_links = bytes_equal(path, BYTES_LIT(REPORT_LINKS_PATH));
+    if (!with_links && !bytes_equal(path, BYTES_LIT(REPORT_PATH)))
         return false;
     if (!bytes_equal(http_exchange_method(exchange), BYTES_LIT("GET"))) {
         const struct http_header allow = {BYTES_LIT("Allow"), BYTES_LIT("GET")};
@@ -181,7 +181,7 @@ bool peer_examiner_serve(struct peer_examiner *self, struct http_exchange *excha
     } else if (with_links) {
         serve_links(self, exchange);
     } else {
-        serve_chart(self, exchange);
+        serve_report(self, exchange);
     }
     return true;
 }
@@ -202,12 +202,12 @@ void peer_examiner_greet(struct peer_examiner *self, uint64_t member_id)
     struct examination *examination = examination_new(self, FOR_GREETING);
     if (!examination)
         return;
-    Doctorpb__Chart *chart = examination->chart;
+    Doctorpb__Chart *report = examination->report;
     size_t kept = 0;
-    for (size_t i = 0; i < chart->n_members; i++)
-        if (chart->members[i]->id == member_id)
-            chart->members[kept++] = chart->members[i];
-    chart->n_members = kept;
+    for (size_t i = 0; i < report->n_members; i++)
+        if (report->members[i]->id == member_id)
+            report->members[kept++] = report->members[i];
+    report->n_members = kept;
     start_survey(examination);
 }
 

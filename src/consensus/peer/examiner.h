@@ -1,9 +1,9 @@
 /* Answers the doctor's questions, for a member or for its stand-in.
  *
- *     GET /doctor         ─> describe ─────────────────────────────> the chart
- *     GET /doctor/links   ─> describe ─> add_disks ─> survey ──────> the chart with its links
- *     peer_examiner_ask   ─> describe ─> add_disks ─> deep survey ─> all members' charts
- *     peer_examiner_greet ─> describe ─> one member's chart ───────> greeted
+ *     GET /doctor         ─> describe ─────────────────────────────> the report
+ *     GET /doctor/links   ─> describe ─> add_disks ─> survey ──────> the report with its links
+ *     peer_examiner_ask   ─> describe ─> add_disks ─> deep survey ─> all members' reports
+ *     peer_examiner_greet ─> describe ─> one member's report ───────> greeted
  *
  * Only a deep survey waits for other members' surveys, so members never wait for each other in a
  * circle. Few examinations of each kind run at once, and more are refused.
@@ -18,11 +18,11 @@ struct peer_examiner;
 struct peer_examiner_config {
     struct peer_conn_net *net;  /* must outlive the examiner */
     struct io_workers *workers; /* for add_disks */
-    /* A new chart, without links and disks. */
+    /* A new report, without links and disks. */
     Doctorpb__Chart *(*describe)(void *ctx, struct arena *arena);
     /* On a worker, perhaps after peer_examiner_free. */
-    void (*add_disks)(void *ctx, Doctorpb__Chart *chart, struct arena *arena);
-    /* Both charts are valid during the call. May be NULL if nobody is greeted. */
+    void (*add_disks)(void *ctx, Doctorpb__Chart *report, struct arena *arena);
+    /* Both reports are valid during the call. May be NULL if nobody is greeted. */
     void (*greeted)(void *ctx, const Doctorpb__Chart *own, const Doctorpb__Chart *theirs);
     void *ctx;
 };
@@ -41,5 +41,5 @@ typedef void peer_examined_fn(void *ctx, const struct survey_result *result);
 /* `done` is called once, later. Fails: ERR_LIMIT. */
 err peer_examiner_ask(struct peer_examiner *self, peer_examined_fn *done, void *ctx);
 
-/* Fetches the chart of a member that has just connected. */
+/* Fetches the report of a member that has just connected. */
 void peer_examiner_greet(struct peer_examiner *self, uint64_t member_id);

@@ -69,7 +69,7 @@ void peer_fetch_cancel(struct peer_fetch *self);
  * Fails: ERR_SYNTAX; ERR_LIMIT more than MEMBERS_MAX. */
 err peer_members_parse(struct bytes json, struct arena *arena, const struct member **ret_items,
                        size_t *ret_count);
-/* The answer to GET /version. Texts longer than their room: ERR_LIMIT. Fails: ERR_SYNTAX. */
+/* The answer to GET /version. Texts longer than their space: ERR_LIMIT. Fails: ERR_SYNTAX. */
 err peer_version_parse(struct bytes json, struct peer_fetch_result *ret_result);
 
 /* The value of an X-Raft-Index header; 0 if it is absent or no number. */

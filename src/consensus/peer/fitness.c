@@ -32,7 +32,7 @@ enum files_state fitness_files_parse(struct bytes text)
     for (unsigned i = 0; i < COUNT(files_texts); i++)
         if (bytes_equal(text, bytes_str(files_texts[i])))
             return (enum files_state)i;
-    return text.len ? FILES_DAMAGED : FILES_UNTOLD;
+    return text.len ? FILES_DAMAGED : FILES_UNREPORTED;
 }
 
 struct fitness_summary fitness_summary(void)

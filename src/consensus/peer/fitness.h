@@ -1,4 +1,4 @@
-/* Members' health on the wire and in the metrics. health/quorum.h judges it.
+/* Members' health on the wire and in the metrics. health/quorum.h checks it.
  *
  * Each answer to /raft/probing names its member's condition in a header. Members of etcd send
  * none.
@@ -19,7 +19,7 @@ struct peers;
 /* What an answer to a probe shows. */
 unsigned fitness_troubles(struct bytes condition, uint64_t lag_entries);
 struct bytes fitness_files_text(const struct replica_view *view);
-/* An unknown word counts as FILES_DAMAGED, and a missing header as FILES_UNTOLD. */
+/* An unknown word counts as FILES_DAMAGED, and a missing header as FILES_UNREPORTED. */
 enum files_state fitness_files_parse(struct bytes text);
 /* Notes a refused call of raft. */
 void fitness_note_other_cluster(struct peers *peers, uint64_t cluster_id, struct bytes urls);

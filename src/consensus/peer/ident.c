@@ -143,7 +143,7 @@ bool peer_request_is_foreign(struct peers *self, const struct http_exchange *exc
                       introduction_of(exchange));
 }
 
-/* The answer that opens a stream has no history, because the peer has judged ours. But an earlier
+/* The answer that opens a stream has no history, because the peer has checked ours. But an earlier
  * release does not know what a restore has recorded. */
 static bool cannot_rely_on(struct peers *self, const struct peer_conn *conn)
 {

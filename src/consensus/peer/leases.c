@@ -438,8 +438,8 @@ static bool put_keys(const struct replica_view *view, const struct lease_served 
         bytes += lease_keys_bytes(&at) + LEASE_KEY_BYTES;
         if (bytes > ANSWER_KEYS_MAX)
             return false;
-        uint8_t *room = arena_alloc_bytes(arena, lease_keys_bytes(&at) + LEASE_KEY_BYTES);
-        struct bytes key = lease_keys_key(&at, room);
+        uint8_t *scratch = arena_alloc_bytes(arena, lease_keys_bytes(&at) + LEASE_KEY_BYTES);
+        struct bytes key = lease_keys_key(&at, scratch);
         response->keys[response->n_keys++] = (ProtobufCBinaryData){key.len, (uint8_t *)key.data};
     }
     return true;

@@ -118,7 +118,7 @@ static struct peer_conn *conn_new(struct peer_conn_net *net)
     return self;
 }
 
-static void tell_tls_failure(struct peer_conn *self, const char *reason)
+static void report_tls_failure(struct peer_conn *self, const char *reason)
 {
     const struct peer_dialer *dialer = self->net->dialer;
     if (!reason || !self->url.is_secure)
@@ -136,8 +136,8 @@ static err connect_to(void *ctx, const struct io_address *to, uint64_t deadline_
     struct peer_conn_net *net = self->net;
     const struct peer_dialer *dialer = net->dialer ? net->dialer : &(struct peer_dialer){0};
     if (self->url.is_secure && !dialer->tls) {
-        tell_tls_failure(self, "the URL is https, and this member has " TLS_CAUSE_PLAIN_MEMBER
-                               " settings");
+        report_tls_failure(self, "the URL is https, and this member has " TLS_CAUSE_PLAIN_MEMBER
+                                 " settings");
         return ERR_UNSUPPORTED;
     }
     bool binds = dialer->from.len > 0 && dialer->from.storage.ss_family == to->storage.ss_family;
@@ -154,7 +154,7 @@ static err connect_to(void *ctx, const struct io_address *to, uint64_t deadline_
 
 static void address_failed(struct peer_conn *self, err why)
 {
-    tell_tls_failure(self, tls_socket_failure(&self->socket));
+    report_tls_failure(self, tls_socket_failure(&self->socket));
     io_socket_close(&self->socket);
     if (self->state == PEER_CONN_CLOSING)
         return;
@@ -256,7 +256,7 @@ static void read_end(struct peer_conn *self, err e)
     uint64_t now_ms = io_loop_now_ms(self->net->loop);
     io_socket_want(&self->socket, self->socket.want & ~(unsigned)IO_READY_READ);
     if (!err_is(e, ERR_CLOSED)) {
-        tell_tls_failure(self, tls_socket_failure(&self->socket));
+        report_tls_failure(self, tls_socket_failure(&self->socket));
         conn_fail(self, e);
     } else if (self->client) {
         rpc_client_read_end(self->client, now_ms);
@@ -327,7 +327,7 @@ static bool conn_write(struct peer_conn *self)
     return self->writable && self->state == PEER_CONN_OPEN && wants_write(self);
 }
 
-/* Frees the connection. Its exchanges and its fetch end first, and then the owner is told. */
+/* Frees the connection. Its exchanges and its fetch end first, and then the owner is notified. */
 static void conn_bury(struct peer_conn *self)
 {
     struct peer_conn_net *net = self->net;
@@ -510,7 +510,7 @@ void peer_conn_send_end(struct peer_conn *self)
     mark_output(self);
 }
 
-bool peer_conn_has_room(const struct peer_conn *self)
+bool peer_conn_has_space(const struct peer_conn *self)
 {
     return self->fetch && http_fetch_unsent_bytes(self->fetch) <
                               rpc_pool_limits(self->net->pool)->call_unsent_bytes_max;

@@ -31,11 +31,11 @@ struct peer_conn_owner {
     /* If NULL, the body is collected for peer_conn_body. A fetch fails with ERR_LIMIT if it is
      * longer than its collect_bytes_max, or by default than ANSWER_BYTES_MAX. */
     void (*body)(void *ctx, struct peer_conn *conn, struct bytes piece);
-    /* Half of the room for unsent bytes is free again: peer_conn_send may go on. */
+    /* Half of the space for unsent bytes is free again: peer_conn_send may go on. */
     void (*writable)(void *ctx, struct peer_conn *conn);
     /* The fetch is over; the next may begin if peer_conn_usable. */
     void (*fetched)(void *ctx, struct peer_conn *conn, err result);
-    /* TLS has failed; closed follows. If this is set, the dialer is not told. */
+    /* TLS has failed; closed follows. If this is set, the dialer is not notified. */
     void (*tls_failed)(void *ctx, const char *reason);
     /* It could not be opened or is gone, an open fetch with it (fetched came before). Last. */
     void (*closed)(void *ctx, struct peer_conn *conn, err why);
@@ -105,8 +105,8 @@ err peer_conn_fetch(struct peer_conn *self, const struct http_fetch_start *start
 /* More of the body of a fetch that was begun with HTTP_LENGTH_UNKNOWN, copied; and its end. */
 void peer_conn_send(struct peer_conn *self, struct bytes piece);
 void peer_conn_send_end(struct peer_conn *self);
-/* Whether there is room for more without waiting for `writable`. */
-bool peer_conn_has_room(const struct peer_conn *self);
+/* Whether there is space for more without waiting for `writable`. */
+bool peer_conn_has_space(const struct peer_conn *self);
 /* In response, body: a header of the response; data NULL: absent. */
 struct bytes peer_conn_header(const struct peer_conn *self, const char *name);
 /* In fetched: the collected body. */

@@ -5,7 +5,7 @@
  *    lookup. The lookup of a lost member's name may take many seconds. It must not delay
  *    dialling the others, the log's files, or a snapshot's installation.
  *  - A peer counts as connected if we can dial it, even if it cannot dial us. Messages then go
- *    by POST. A leader with a wrong URL must still judge its own removal.
+ *    by POST. A leader with a wrong URL must still check its own removal.
  *  - A pass's entries are copied into one frame, which the socket borrows. Lending them from
  *    their buffers would hold those for as long as a slow peer takes. */
 #include "peer/peers_internal.h"

@@ -140,7 +140,7 @@ struct peers_handler {
      * pass are in use. */
     void (*report)(void *ctx, uint64_t peer, enum replica_peer_event event,
                    struct cluster_version version);
-    /* As replica_history. NULL: histories are neither told nor compared. */
+    /* As replica_history. NULL: histories are neither reported nor compared. */
     const struct history *(*history)(void *ctx);
     /* As replica_peer_history, for the peer at these URLs. True if it holds another history. */
     bool (*history_differs)(void *ctx, uint64_t peer, struct bytes urls,
@@ -199,8 +199,8 @@ struct peers_config {
     uint64_t member_id;
     uint64_t cluster_id;
     struct origin origin;
-    uint64_t token_digest;        /* of --initial-cluster-token, told with the list of members */
-    const char *const *peer_urls; /* our own, told to others; copied */
+    uint64_t token_digest;        /* of --initial-cluster-token, sent with the list of members */
+    const char *const *peer_urls; /* our own, sent to others; copied */
     size_t peer_url_count;
     const char *server_version;      /* "3.7.1"; copied */
     const char *min_cluster_version; /* "3.0.0"; copied */

@@ -26,7 +26,7 @@ struct incoming {
     struct peers *peers;
     struct http_exchange *exchange;
     struct message_collector *collector;
-    uint64_t from; /* X-Server-From; 0: not told */
+    uint64_t from; /* X-Server-From; 0: not sent */
     uint64_t last_ms;
     size_t bytes;
 };

@@ -1,6 +1,6 @@
 /* Receives a state by POST /raft/snapshot. snapshot_out.c describes the body.
  *
- *     head: 8 bytes of length ─> MsgSnap ─ judged ─> snapshot_begin ─> pieces… ─> end ─> answered
+ *     head: 8 bytes of length ─> MsgSnap ─ checked ─> snapshot_begin ─> pieces… ─> end ─> answered
  *                                   │                     │
  *                                 refused          503: another is on its way
  *
@@ -20,7 +20,7 @@ struct peer_snapshot_in {
     struct list node; /* peers.snapshots_in */
     struct peers *peers;
     struct http_exchange *exchange;
-    uint64_t from; /* X-Server-From; 0: not told */
+    uint64_t from; /* X-Server-From; 0: not sent */
     struct origin origin;
     struct history history;
     uint64_t last_ms;
@@ -103,7 +103,7 @@ static void over(struct peer_snapshot_in *self, err why)
            why, NULL);
 }
 
-static void message_judge(struct peer_snapshot_in *self, const struct raft_message *message)
+static void message_check(struct peer_snapshot_in *self, const struct raft_message *message)
 {
     struct peers *peers = self->peers;
     const struct membership *members = peers->handler.view(peers->ctx)->members;
@@ -134,7 +134,7 @@ static void message_end(struct peer_snapshot_in *self, struct message_collector 
     if (e.code)
         refuse(self, 400, e, "failed to decode raft message");
     else
-        message_judge(self, message);
+        message_check(self, message);
     message_collector_free(collector);
 }
 

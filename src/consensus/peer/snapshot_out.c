@@ -132,7 +132,7 @@ static void drip_fired(void *ctx)
 {
     struct snapshot_out *self = ctx;
     if (self->held.len)
-        send_held(self, peer_conn_has_room(self->conn) ? 1 : 0);
+        send_held(self, peer_conn_has_space(self->conn) ? 1 : 0);
 }
 
 static void send_all_but_held(struct snapshot_out *self, struct bytes ready)
@@ -198,7 +198,7 @@ static void post(struct snapshot_out *self, void (*work)(struct io_job *),
 static void read_next(struct snapshot_out *self)
 {
     if (self->message || self->reading || self->pausing || self->read_all ||
-        !peer_conn_has_room(self->conn))
+        !peer_conn_has_space(self->conn))
         return;
     post(self, read_work, read_done);
 }

@@ -41,7 +41,7 @@ static bool goes_on(const struct stream_encoder *self, const struct raft_message
            message->term == self->term;
 }
 
-/* Reserves all room first, so that a failure leaves no partial frame. */
+/* Reserves all space first, so that a failure leaves no partial frame. */
 static err put_run(const struct raft_message *message, struct buf *out)
 {
     uint64_t size = 17;

@@ -18,7 +18,7 @@ static void dial(struct survey *self, const Doctorpb__Member *member, char *url,
 
 static bool is_dialled(const struct survey *self, const char *url)
 {
-    const Doctorpb__Chart *own = self->config.chart;
+    const Doctorpb__Chart *own = self->config.report;
     for (size_t i = 0; i < own->n_links; i++)
         if (strcmp(own->links[i]->url, url) == 0)
             return true;
@@ -33,17 +33,17 @@ static bool share_host(const char *a, const char *b)
            !y.is_unix && strcmp(x.host, y.host) == 0;
 }
 
-static void on_met(void *ctx, const Doctorpb__Link *link, const Doctorpb__Chart *chart)
+static void on_met(void *ctx, const Doctorpb__Link *link, const Doctorpb__Chart *report)
 {
     const struct errand *errand = ctx;
     struct survey *self = errand->survey;
     const Doctorpb__Member *member = errand->member;
-    if (self->config.depth == SURVEY_CHARTS || member->n_client_urls ||
+    if (self->config.depth == SURVEY_REPORTS || member->n_client_urls ||
         link->url != member->peer_urls[0])
         return;
-    for (size_t i = 0; i < chart->n_client_urls && i < CHART_DIALS_MAX; i++)
-        if (share_host(chart->client_urls[i], link->url))
-            dial(self, member, chart->client_urls[i], false);
+    for (size_t i = 0; i < report->n_client_urls && i < REPORT_DIALS_MAX; i++)
+        if (share_host(report->client_urls[i], link->url))
+            dial(self, member, report->client_urls[i], false);
 }
 
 /* IDs count only within one cluster. A member that has never started has no name. */
@@ -58,14 +58,14 @@ static bool is_usurper(const Doctorpb__Chart *own, const Doctorpb__Member *expec
     return expected->name[0] && strcmp(expected->name, found->name) != 0;
 }
 
-static void on_visited(void *ctx, Doctorpb__Link *link, Doctorpb__Chart *chart)
+static void on_visited(void *ctx, Doctorpb__Link *link, Doctorpb__Chart *report)
 {
     const struct errand *errand = ctx;
     struct survey *self = errand->survey;
-    if (chart) {
-        if (is_usurper(self->config.chart, errand->member, chart))
-            link->usurper = chart->name;
-        CHART_ADD(self->config.arena, &self->result, charts, chart);
+    if (report) {
+        if (is_usurper(self->config.report, errand->member, report))
+            link->usurper = report->name;
+        REPORT_ADD(self->config.arena, &self->result, reports, report);
     }
     if (--self->open_count == 0)
         io_loop_timer_after(self->config.net->loop, &self->done_timer, 0);
@@ -74,15 +74,15 @@ static void on_visited(void *ctx, Doctorpb__Link *link, Doctorpb__Chart *chart)
 static void dial(struct survey *self, const Doctorpb__Member *member, char *url, bool is_peer)
 {
     struct arena *arena = self->config.arena;
-    Doctorpb__Chart *own = self->config.chart;
+    Doctorpb__Chart *own = self->config.report;
     if (is_dialled(self, url))
         return;
-    Doctorpb__Link *link = CHART_NEW(arena, Link, link);
+    Doctorpb__Link *link = REPORT_NEW(arena, Link, link);
     link->url = url;
     link->is_peer = is_peer;
-    link->name = chart_member_name(member, arena);
+    link->name = report_member_name(member, arena);
     link->member_id = member->id;
-    CHART_ADD(arena, own, links, link);
+    REPORT_ADD(arena, own, links, link);
     struct errand *errand = ARENA_NEW(arena, struct errand);
     *errand = (struct errand){self, member};
     bool is_own = own->kind == DOCTORPB__KIND__MEMBER && member->id == own->member_id;
@@ -95,20 +95,20 @@ static void dial(struct survey *self, const Doctorpb__Member *member, char *url,
                                        .done = on_visited,
                                        .ctx = errand};
     struct visit *started = visit_start(&visit);
-    CHART_ADD(arena, self, visits, started);
+    REPORT_ADD(arena, self, visits, started);
     self->open_count++;
 }
 
 static void dial_member(struct survey *self, const Doctorpb__Member *member)
 {
-    for (size_t i = 0; i < member->n_peer_urls && i < CHART_DIALS_MAX; i++)
+    for (size_t i = 0; i < member->n_peer_urls && i < REPORT_DIALS_MAX; i++)
         dial(self, member, member->peer_urls[i], true);
-    if (self->config.depth == SURVEY_CHARTS)
+    if (self->config.depth == SURVEY_REPORTS)
         return;
     /* "localhost" of a member on another host is not that member. */
-    bool is_far = chart_urls_leave_host(member->peer_urls, member->n_peer_urls);
-    for (size_t i = 0; i < member->n_client_urls && i < CHART_DIALS_MAX; i++)
-        if (!is_far || chart_url_scope(member->client_urls[i]) == CHART_SCOPE_NETWORK)
+    bool is_far = report_urls_leave_host(member->peer_urls, member->n_peer_urls);
+    for (size_t i = 0; i < member->n_client_urls && i < REPORT_DIALS_MAX; i++)
+        if (!is_far || report_url_scope(member->client_urls[i]) == REPORT_SCOPE_NETWORK)
             dial(self, member, member->client_urls[i], false);
 }
 
@@ -124,9 +124,9 @@ struct survey *survey_start(const struct survey_config *config)
     struct survey *self = ARENA_NEW(config->arena, struct survey);
     self->config = *config;
     io_timer_init(&self->done_timer, on_done, self);
-    CHART_ADD(config->arena, &self->result, charts, config->chart);
-    for (size_t i = 0; i < config->chart->n_members; i++)
-        dial_member(self, config->chart->members[i]);
+    REPORT_ADD(config->arena, &self->result, reports, config->report);
+    for (size_t i = 0; i < config->report->n_members; i++)
+        dial_member(self, config->report->members[i]);
     if (self->open_count == 0)
         io_loop_timer_after(config->net->loop, &self->done_timer, 0);
     return self;

@@ -7,10 +7,10 @@
 /* The far member's own visits take this long at most, and a little more for the way. */
 #define LINKS_TIMEOUT_MS (2 * VISIT_TIMEOUT_MS + 1000)
 
-enum step { STEP_DIAL, STEP_CHART, STEP_LINKS, STEP_CLOCK, STEP_VERSION, STEP_MEMBERS, STEP_OVER };
+enum step { STEP_DIAL, STEP_REPORT, STEP_LINKS, STEP_CLOCK, STEP_VERSION, STEP_MEMBERS, STEP_OVER };
 
-static const char *const paths[] = {[STEP_CHART] = CHART_PATH,
-                                    [STEP_LINKS] = CHART_LINKS_PATH,
+static const char *const paths[] = {[STEP_REPORT] = REPORT_PATH,
+                                    [STEP_LINKS] = REPORT_LINKS_PATH,
                                     [STEP_CLOCK] = "/raft/probing",
                                     [STEP_VERSION] = "/version",
                                     [STEP_MEMBERS] = "/members"};
@@ -22,7 +22,7 @@ struct visit {
     struct io_timer timer;
     uint64_t asked_ns, asked_wall_ns;
     const char *tls_failure;
-    Doctorpb__Chart *chart; /* not NULL: the link is open, whatever comes later */
+    Doctorpb__Chart *report; /* not NULL: the link is open, whatever comes later */
 };
 
 void visit_cancel(struct visit *self)
@@ -35,12 +35,12 @@ void visit_cancel(struct visit *self)
 static void finish(struct visit *self, Doctorpb__Outcome outcome, const char *detail)
 {
     Doctorpb__Link *link = self->config.link;
-    if (!self->chart) {
+    if (!self->report) {
         link->outcome = outcome;
-        link->detail = chart_text(self->config.arena, detail);
+        link->detail = report_text(self->config.arena, detail);
     }
     visit_cancel(self);
-    self->config.done(self->config.ctx, link, self->chart);
+    self->config.done(self->config.ctx, link, self->report);
 }
 
 /* A header's value must be plain text, and a member's name need not be. */
@@ -55,7 +55,7 @@ static bool fits_header(const char *text)
 static void ask(struct visit *self, enum step step)
 {
     const char *visitor = self->config.visitor;
-    const struct http_header header = {BYTES_LIT(CHART_VISITOR_HEADER), bytes_str(visitor)};
+    const struct http_header header = {BYTES_LIT(REPORT_VISITOR_HEADER), bytes_str(visitor)};
     self->step = step;
     self->asked_ns = clock_mono_ns();
     self->asked_wall_ns = clock_wall_ns();
@@ -65,7 +65,7 @@ static void ask(struct visit *self, enum step step)
                                            .target = bytes_str(paths[step]),
                                            .headers = &header,
                                            .header_count = fits_header(visitor),
-                                           .collect_bytes_max = CHART_BYTES_MAX,
+                                           .collect_bytes_max = REPORT_BYTES_MAX,
                                            .timeout_ms = UINT64_MAX};
     if (!err_ok(peer_conn_fetch(self->conn, &start)))
         finish(self, DOCTORPB__OUTCOME__STRANGER, "it closes the connection after one answer");
@@ -73,27 +73,27 @@ static void ask(struct visit *self, enum step step)
 
 /* ── Answers ────────────────────────────────────────────────────────────────────────────────── */
 
-static void meet(struct visit *self, Doctorpb__Chart *chart, int64_t their_now_ns)
+static void meet(struct visit *self, Doctorpb__Chart *report, int64_t their_now_ns)
 {
     Doctorpb__Link *link = self->config.link;
     link->round_trip_ns = clock_mono_ns() - self->asked_ns;
     link->clock_offset_ns =
         (int64_t)((uint64_t)their_now_ns - self->asked_wall_ns - link->round_trip_ns / 2);
-    self->chart = chart;
+    self->report = report;
     if (self->config.met)
-        self->config.met(self->config.ctx, link, chart);
+        self->config.met(self->config.ctx, link, report);
 }
 
 /* Each takes an answer with status 200, and says which step follows. */
 
-static err take_chart(struct visit *self, struct bytes body, enum step *ret_next)
+static err take_report(struct visit *self, struct bytes body, enum step *ret_next)
 {
-    Doctorpb__Chart *chart;
-    TRY(chart_parse(body, self->config.arena, &chart));
-    if (self->step == STEP_CHART)
-        meet(self, chart, chart->now_ns);
-    self->chart = chart;
-    *ret_next = self->step == STEP_CHART && self->config.is_deep ? STEP_LINKS : STEP_OVER;
+    Doctorpb__Chart *report;
+    TRY(report_parse(body, self->config.arena, &report));
+    if (self->step == STEP_REPORT)
+        meet(self, report, report->now_ns);
+    self->report = report;
+    *ret_next = self->step == STEP_REPORT && self->config.is_deep ? STEP_LINKS : STEP_OVER;
     return OK;
 }
 
@@ -102,12 +102,12 @@ static err take_clock(struct visit *self, struct bytes body, enum step *ret_next
     bool unused;
     int64_t now_ns;
     TRY(peer_probe_parse(body, &unused, &now_ns));
-    Doctorpb__Chart *chart = CHART_NEW(self->config.arena, Chart, chart);
-    chart->kind = DOCTORPB__KIND__OTHER;
-    chart->name = self->config.link->name;
-    chart->member_id = self->config.link->member_id;
-    chart->has_data = true;
-    meet(self, chart, now_ns);
+    Doctorpb__Chart *report = REPORT_NEW(self->config.arena, Chart, chart);
+    report->kind = DOCTORPB__KIND__OTHER;
+    report->name = self->config.link->name;
+    report->member_id = self->config.link->member_id;
+    report->has_data = true;
+    meet(self, report, now_ns);
     *ret_next = STEP_VERSION;
     return OK;
 }
@@ -116,7 +116,7 @@ static err take_version(struct visit *self, struct bytes body, enum step *ret_ne
 {
     struct peer_fetch_result result = {0};
     TRY(peer_version_parse(body, &result));
-    self->chart->version = chart_text(self->config.arena, result.server_version);
+    self->report->version = report_text(self->config.arena, result.server_version);
     *ret_next = STEP_MEMBERS;
     return OK;
 }
@@ -126,11 +126,11 @@ static err take_members(struct visit *self, struct bytes body, enum step *ret_ne
     struct arena *arena = self->config.arena;
     const struct member *members;
     size_t count;
-    TRY(id_parse(peer_conn_header(self->conn, "X-Etcd-Cluster-ID"), &self->chart->cluster_id));
-    self->chart->origin =
-        chart_text(arena, arena_copy_str(arena, peer_conn_header(self->conn, ORIGIN_HEADER)));
+    TRY(id_parse(peer_conn_header(self->conn, "X-Etcd-Cluster-ID"), &self->report->cluster_id));
+    self->report->origin =
+        report_text(arena, arena_copy_str(arena, peer_conn_header(self->conn, ORIGIN_HEADER)));
     TRY(peer_members_parse(body, arena, &members, &count));
-    chart_add_members(self->chart, arena, members, count);
+    report_add_members(self->report, arena, members, count);
     *ret_next = STEP_OVER;
     return OK;
 }
@@ -139,7 +139,7 @@ static err take_answer(struct visit *self, enum step *ret_next)
 {
     unsigned status = peer_conn_status(self->conn);
     struct bytes body = peer_conn_body(self->conn);
-    if (status == 404 && self->step == STEP_CHART) {
+    if (status == 404 && self->step == STEP_REPORT) {
         *ret_next = STEP_CLOCK;
         return OK;
     }
@@ -148,7 +148,7 @@ static err take_answer(struct visit *self, enum step *ret_next)
     return self->step == STEP_CLOCK     ? take_clock(self, body, ret_next)
            : self->step == STEP_VERSION ? take_version(self, body, ret_next)
            : self->step == STEP_MEMBERS ? take_members(self, body, ret_next)
-                                        : take_chart(self, body, ret_next);
+                                        : take_report(self, body, ret_next);
 }
 
 /* ── The connection ─────────────────────────────────────────────────────────────────────────── */
@@ -157,7 +157,7 @@ static void on_opened(void *ctx, struct peer_conn *conn)
 {
     struct visit *self = ctx;
     if (self->config.link->is_peer)
-        ask(self, STEP_CHART);
+        ask(self, STEP_REPORT);
     else
         finish(self, DOCTORPB__OUTCOME__OPEN, "");
 }

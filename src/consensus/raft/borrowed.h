@@ -104,14 +104,14 @@ static inline void raft_vote_set_commit(struct raft_message *m, uint64_t index, 
     m->reject_hint = term;
 }
 
-static inline bool raft_heartbeat_answer_no_room(const struct raft_message *m)
+static inline bool raft_heartbeat_answer_no_space(const struct raft_message *m)
 {
     return m->reject;
 }
 
-static inline void raft_heartbeat_answer_set_no_room(struct raft_message *m, bool no_room)
+static inline void raft_heartbeat_answer_set_no_space(struct raft_message *m, bool no_space)
 {
-    m->reject = no_room;
+    m->reject = no_space;
 }
 
 static inline bool raft_heartbeat_answer_unfit(const struct raft_message *m)

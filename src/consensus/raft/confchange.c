@@ -125,13 +125,13 @@ static enum raft_conf_refusal conf_change(struct raft_conf_state *conf,
         /* An application zeroes the id of a change that it rejects. */
         if (id == RAFT_NONE)
             continue;
-        bool room = true;
+        bool fits = true;
         switch (changes[i].type) {
         case RAFT_ADD_NODE:
-            room = conf_add_voter(conf, id);
+            fits = conf_add_voter(conf, id);
             break;
         case RAFT_ADD_LEARNER:
-            room = conf_add_learner(conf, id);
+            fits = conf_add_learner(conf, id);
             break;
         case RAFT_REMOVE_NODE:
             if (!BUG(removed_counts))
@@ -140,7 +140,7 @@ static enum raft_conf_refusal conf_change(struct raft_conf_state *conf,
         case RAFT_UPDATE_NODE:
             break;
         }
-        if (!room)
+        if (!fits)
             return RAFT_CONF_TOO_MANY;
     }
     return conf->voters.count == 0 ? RAFT_CONF_NO_VOTERS : RAFT_CONF_FINE;
@@ -225,17 +225,17 @@ enum raft_conf_refusal raft_conf_apply(const struct raft_conf_state *conf,
 
 struct text {
     char *at;
-    size_t room;
+    size_t space;
 };
 
 static void text_put(struct text *self, const char *what)
 {
     size_t n = strlen(what);
-    if (n >= self->room)
+    if (n >= self->space)
         return;
     memcpy(self->at, what, n + 1);
     self->at += n;
-    self->room -= n;
+    self->space -= n;
 }
 
 static void text_put_set(struct text *self, const char *before, const struct raft_id_set *set)

@@ -42,7 +42,7 @@ bool raft_has_pending_change(struct raft *self)
 }
 
 /* Adds this member's commit index to a vote request or answer (see commit_in_votes). */
-static void tell_commit(struct raft *self, struct raft_message *m)
+static void report_commit(struct raft *self, struct raft_message *m)
 {
     uint64_t term;
     if (!self->config.commit_in_votes ||
@@ -93,7 +93,7 @@ static void campaign(struct raft *self, enum raft_campaign kind)
     };
     if (kind == RAFT_CAMPAIGN_TRANSFER)
         request.context = CAMPAIGN_TRANSFER;
-    tell_commit(self, &request);
+    report_commit(self, &request);
     RAFT_TRACKER_FOREACH(peer, &self->tracker)
     {
         if (!raft_conf_state_is_voter(&self->tracker.conf, peer->id))
@@ -219,7 +219,7 @@ err raft_recv_vote_request(struct raft *self, const struct raft_message *m)
         .term = granted ? m->term : self->term,
         .reject = !granted,
     };
-    tell_commit(self, &answer);
+    report_commit(self, &answer);
     raft_send(self, answer);
     if (granted && !pre) {
         /* R1: one vote in a term. */

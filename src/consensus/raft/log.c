@@ -218,7 +218,7 @@ bool raft_log_next_committed(const struct raft_log *self, bool allow_unstable, u
     return true;
 }
 
-uint64_t raft_log_applying_room(const struct raft_log *self)
+uint64_t raft_log_applying_space(const struct raft_log *self)
 {
     CHECK(self->applying_bytes < self->applying_bytes_max || self->applying_bytes == 0);
     return self->applying_bytes_max - self->applying_bytes;

@@ -75,7 +75,7 @@ bool raft_log_has_unstable(const struct raft_log *self);
 bool raft_log_next_committed(const struct raft_log *self, bool allow_unstable, uint64_t *ret_lo,
                              uint64_t *ret_hi);
 /* The bytes that may be handed out on top of what is being applied. */
-uint64_t raft_log_applying_room(const struct raft_log *self);
+uint64_t raft_log_applying_space(const struct raft_log *self);
 void raft_log_accept_applying(struct raft_log *self, const struct raft_entry *entries, size_t count,
                               bool allow_unstable);
 /* Everything up to index is applied; *ret_payload: payload bytes of the batches that are done. */

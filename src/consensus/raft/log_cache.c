@@ -175,7 +175,7 @@ static uint64_t storage_last_index(void *ctx)
     return ((struct log_cache *)ctx)->last;
 }
 
-static err storage_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+static err storage_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t capacity,
                            struct raft_entry *ret_entries, size_t *ret_count)
 {
     struct log_cache *self = ctx;
@@ -184,11 +184,11 @@ static err storage_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_byt
     CHECK(hi <= self->last + 1 && lo < hi);
     uint64_t first = cached_first(self);
     if (lo < first) /* raft asks again for what follows */
-        return self->older.entries(self->older.ctx, lo, hi < first ? hi : first, max_bytes, room,
-                                   ret_entries, ret_count);
+        return self->older.entries(self->older.ctx, lo, hi < first ? hi : first, max_bytes,
+                                   capacity, ret_entries, ret_count);
     uint64_t bytes = 0;
     size_t n = 0;
-    for (uint64_t i = lo; i < hi && n < room; i++) {
+    for (uint64_t i = lo; i < hi && n < capacity; i++) {
         const struct raft_entry *entry = entry_at(self, (size_t)(i - first));
         bytes += raft_entry_bytes(entry);
         if (n && bytes > max_bytes)

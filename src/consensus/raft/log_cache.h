@@ -17,7 +17,7 @@
  * files. */
 struct log_cache_source {
     void *ctx;
-    err (*entries)(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+    err (*entries)(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t space,
                    struct raft_entry *ret_entries, size_t *ret_count);
     err (*term)(void *ctx, uint64_t index, uint64_t *ret_term);
     /* The oldest entry that can still be read; last + 1 where none can. */

@@ -161,7 +161,7 @@ static void tick_leader(struct raft *self)
  * them, because it may be the only member that holds every committed entry. */
 static bool passes_election(struct raft *self)
 {
-    return self->no_room && self->tracker.conf.voters.count > 1 &&
+    return self->no_space && self->tracker.conf.voters.count > 1 &&
            self->elections_passed++ < ELECTIONS_PASSED_MAX;
 }
 
@@ -222,9 +222,9 @@ void raft_set_unfit(struct raft *self, bool unfit)
     self->unfit = unfit;
 }
 
-void raft_set_no_room(struct raft *self, bool no_room)
+void raft_set_no_space(struct raft *self, bool no_space)
 {
-    self->no_room = no_room;
+    self->no_space = no_space;
 }
 
 void raft_set_election_timeout(struct raft *self, uint32_t ticks)

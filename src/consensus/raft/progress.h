@@ -41,7 +41,7 @@ struct raft_progress {
     bool flow_paused;
     bool probe_out;        /* a probe with entries was sent, and nothing has come back */
     bool unfit;            /* its last heartbeat answer asked not to be handed the leadership */
-    bool no_room;          /* its last heartbeat answer reported a full disk */
+    bool no_space;         /* its last heartbeat answer reported a full disk */
     bool renews;           /* see raft_renew_peer; until its snapshot has arrived */
     bool is_rolled_back;   /* by its last heartbeat answer */
     bool prefers_snapshot; /* by its last rejection; see raft_config */

@@ -295,24 +295,24 @@ bool raft_peer_is_active(const struct raft *self, uint64_t peer);
 /* Leader: is the member sent each new entry, without a probe, snapshot or answer before it? */
 bool raft_peer_gets_entries(const struct raft *self, uint64_t peer);
 /* Leader: the best of these voters to hand over to. It is recently active, replicating, not unfit,
- * has room on its disk and the highest match. RAFT_NONE if there is none. */
+ * has space on its disk and the highest match. RAFT_NONE if there is none. */
 uint64_t raft_heir(const struct raft *self, const struct raft_id_set *voters);
 /* Says whether this member's disk is full. If it is, the member reports that in each heartbeat
  * answer and skips a few elections. A leader sends no entries to such members while a quorum has
- * room; otherwise they take what still fits into their logs. */
-void raft_set_no_room(struct raft *self, bool no_room);
-/* Leader: are the recently active voters with room on their disks a quorum? without_self leaves
+ * space; otherwise they take what still fits into their logs. */
+void raft_set_no_space(struct raft *self, bool no_space);
+/* Leader: are the recently active voters with space on their disks a quorum? without_self leaves
  * this member out of the count. */
-bool raft_quorum_has_room(const struct raft *self, bool without_self);
-/* Leader: the member has said that it has no room. */
-bool raft_peer_has_no_room(const struct raft *self, uint64_t peer);
+bool raft_quorum_has_space(const struct raft *self, bool without_self);
+/* Leader: the member has said that it has no space. */
+bool raft_peer_has_no_space(const struct raft *self, uint64_t peer);
 /* Sends a follower a snapshot although its log is complete, because its state is wrong. It takes
  * only a snapshot that is ahead of its log, so it gets no entries until the others have committed
  * an empty entry that this call proposes. The renewal is given up if they do not do that within an
  * election timeout.
  * One of two voters is needed for that commit, so it gets the entry and then the snapshot. Its raft
  * ignores that snapshot, and its caller must take it. Commits may wait until it has arrived.
- * Fails: ERR_AGAIN if the others are no quorum with room on their disks, or while another member
+ * Fails: ERR_AGAIN if the others are no quorum with space on their disks, or while another member
  * waits for a snapshot. */
 err raft_renew_peer(struct raft *self, uint64_t peer);
 /* An unfit member says so in each heartbeat answer, and raft_heir passes it over. It may still win

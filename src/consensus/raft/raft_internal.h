@@ -70,8 +70,8 @@ struct raft {
     bool first_entry_withheld;
     bool elections_held;
     bool unfit;                /* to lead */
-    bool no_room;              /* on our disk */
-    uint32_t elections_passed; /* skipped for no_room since a leader was last heard */
+    bool no_space;             /* on our disk */
+    uint32_t elections_passed; /* skipped for no_space since a leader was last heard */
     bool append_due;           /* group_appends: some peer's append_due */
     struct raft_acknowledged acked;
     struct raft_entry *proposal_scratch; /* RAFT_ENTRIES_MAX */

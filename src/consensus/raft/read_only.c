@@ -16,7 +16,7 @@ void raft_read_only_reset(struct raft_read_only *self)
     self->round_due = false;
 }
 
-static void read_only_make_room(struct raft_read_only *self)
+static void read_only_make_space(struct raft_read_only *self)
 {
     if (self->head + self->count < self->cap)
         return;
@@ -40,7 +40,7 @@ err raft_read_only_add(struct raft_read_only *self, uint64_t from, struct bytes 
 {
     if (self->count >= RAFT_READS_MAX || context.len > RAFT_CONTEXT_BYTES_MAX)
         return ERR_LIMIT;
-    read_only_make_room(self);
+    read_only_make_space(self);
     struct raft_read *read = &self->reads[self->head + self->count++];
     *read = (struct raft_read){.from = from, .index = index, .context_len = (uint8_t)context.len};
     if (context.len > 0)

@@ -42,7 +42,7 @@ static err take_committed(struct raft *self, struct raft_ready *ready)
     const struct raft_entry *entries;
     size_t count;
     err e =
-        raft_log_slice(&self->log, lo, hi, raft_log_applying_room(&self->log), &entries, &count);
+        raft_log_slice(&self->log, lo, hi, raft_log_applying_space(&self->log), &entries, &count);
     /* Not now: the entries come with a later ready. */
     if (err_is(e, ERR_AGAIN))
         return OK;

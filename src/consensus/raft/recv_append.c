@@ -130,7 +130,7 @@ err raft_recv_heartbeat(struct raft *self, const struct raft_message *m)
     struct raft_message answer = {.type = RAFT_MSG_HEARTBEAT_RESP,
                                   .to = m->from,
                                   .context = raft_keep_bytes(self, m->context)};
-    raft_heartbeat_answer_set_no_room(&answer, self->no_room);
+    raft_heartbeat_answer_set_no_space(&answer, self->no_space);
     raft_heartbeat_answer_set_unfit(&answer, self->unfit);
     raft_send(self, answer);
     return OK;

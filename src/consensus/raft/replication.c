@@ -56,13 +56,13 @@ err raft_renew_peer(struct raft *self, uint64_t id)
         renewed->renews_at = raft_log_last_index(&self->log);
         return OK;
     }
-    if (!raft_tracker_quorum_has_room(&self->tracker, id))
+    if (!raft_tracker_quorum_has_space(&self->tracker, id))
         return ERR_AGAIN;
     RAFT_TRACKER_FOREACH(peer, &self->tracker)
     {
-        /* A member without room gets no entries, and may stay behind for good. */
+        /* A member without space gets no entries, and may stay behind for good. */
         bool catches_up =
-            !raft_progress_is_steady(peer) && raft_progress_active_lately(peer) && !peer->no_room;
+            !raft_progress_is_steady(peer) && raft_progress_active_lately(peer) && !peer->no_space;
         if (peer->renews || catches_up)
             return ERR_AGAIN;
     }
@@ -91,7 +91,7 @@ void raft_tick_renewals(struct raft *self)
  * like any other (raft_renew_peer). */
 static bool send_renewal(struct raft *self, struct raft_progress *peer)
 {
-    if (!raft_tracker_quorum_has_room(&self->tracker, peer->id)) { /* it is needed for commits */
+    if (!raft_tracker_quorum_has_space(&self->tracker, peer->id)) { /* it is needed for commits */
         peer->renews = false;
         return false;
     }
@@ -103,7 +103,7 @@ static bool send_renewal(struct raft *self, struct raft_progress *peer)
 
 static bool is_left_out(const struct raft *self, const struct raft_progress *peer)
 {
-    return peer->no_room && raft_quorum_has_room(self, false);
+    return peer->no_space && raft_quorum_has_space(self, false);
 }
 
 bool raft_peer_gets_entries(const struct raft *self, uint64_t peer)
@@ -148,13 +148,13 @@ bool raft_send_append_to(struct raft *self, struct raft_progress *peer, bool eve
     CHECK(peer->match <= last); /* R2: our log still holds what the member has acknowledged */
     /* If the ring is full, send only an empty append. Its answer shows whether messages were
      * lost. */
-    bool room = peer->state != RAFT_REPLICATE || !raft_inflights_full(&peer->inflights);
+    bool fits = peer->state != RAFT_REPLICATE || !raft_inflights_full(&peer->inflights);
     /* Repeat an unanswered probe without its entries. They may still be on their way, or the member
      * may be unable to take any yet. Sending them with each heartbeat would overload a slow
      * link. */
     if (self->config.light_probes && peer->probe_out)
-        room = false;
-    if (room && peer->next <= last && is_at_hand(self, peer->next)) {
+        fits = false;
+    if (fits && peer->next <= last && is_at_hand(self, peer->next)) {
         err e = raft_log_slice(&self->log, peer->next, last + 1, self->config.max_size_per_msg,
                                &entries, &count);
         /* A damaged entry is as good as gone. */
@@ -356,7 +356,7 @@ static void append_accepted(struct raft *self, struct raft_progress *peer, uint6
     }
     if (own)
         return;
-    /* Room was made in the ring: use it. */
+    /* Space was made in the ring: use it. */
     if (self->config.group_appends)
         send_append(self, peer, false);
     else
@@ -395,7 +395,7 @@ err raft_recv_heartbeat_answer(struct raft *self, const struct raft_message *m)
     if (!peer)
         return OK;
     peer->recent_active = true;
-    peer->no_room = raft_heartbeat_answer_no_room(m);
+    peer->no_space = raft_heartbeat_answer_no_space(m);
     peer->unfit = raft_heartbeat_answer_unfit(m);
     raft_forget_stale_match(peer, m);
     peer->flow_paused = false;

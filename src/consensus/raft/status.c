@@ -155,16 +155,16 @@ bool raft_peer_is_active(const struct raft *self, uint64_t peer)
     return self->role == RAFT_LEADER && progress && raft_progress_active_lately(progress);
 }
 
-bool raft_quorum_has_room(const struct raft *self, bool without_self)
+bool raft_quorum_has_space(const struct raft *self, bool without_self)
 {
-    uint64_t without = self->no_room || without_self ? self->config.id : RAFT_NONE;
-    return self->role == RAFT_LEADER && raft_tracker_quorum_has_room(&self->tracker, without);
+    uint64_t without = self->no_space || without_self ? self->config.id : RAFT_NONE;
+    return self->role == RAFT_LEADER && raft_tracker_quorum_has_space(&self->tracker, without);
 }
 
-bool raft_peer_has_no_room(const struct raft *self, uint64_t peer)
+bool raft_peer_has_no_space(const struct raft *self, uint64_t peer)
 {
     const struct raft_progress *progress = raft_tracker_peek(&self->tracker, peer);
-    return self->role == RAFT_LEADER && progress && progress->no_room;
+    return self->role == RAFT_LEADER && progress && progress->no_space;
 }
 
 uint64_t raft_heir(const struct raft *self, const struct raft_id_set *voters)
@@ -175,7 +175,7 @@ uint64_t raft_heir(const struct raft *self, const struct raft_id_set *voters)
     for (uint32_t i = 0; i < self->tracker.count; i++) {
         const struct raft_progress *peer = &self->tracker.peers[i];
         if (peer->id == self->config.id || !raft_progress_is_steady(peer) ||
-            !raft_progress_active_lately(peer) || peer->no_room || peer->unfit ||
+            !raft_progress_active_lately(peer) || peer->no_space || peer->unfit ||
             !raft_id_set_has(voters, peer->id))
             continue;
         if (!best || peer->match > best->match)

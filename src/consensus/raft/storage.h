@@ -12,11 +12,11 @@ struct raft_storage {
     /* What was stored before: asked once, by raft_new. Nothing stored: all zero. */
     err (*initial_state)(void *ctx, struct raft_hard_state *ret_hard_state,
                          struct raft_conf_state *ret_conf_state);
-    /* Gives entries from lo on and below hi: at most room (<= RAFT_ENTRIES_MAX) and max_bytes (by
+    /* Gives entries from lo on and below hi: at most space (<= RAFT_ENTRIES_MAX) and max_bytes (by
      * raft_entry_bytes), but at least one. The caller owns one reference to each. Requires lo < hi
      * <= last_index + 1.
      * Fails: ERR_COMPACTED_LOG  lo < first_index; ERR_AGAIN  not now: raft asks again. */
-    err (*entries)(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+    err (*entries)(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t space,
                    struct raft_entry *ret_entries, size_t *ret_count);
     /* For first_index - 1 .. last_index never fails, and reads memory only.
      * Fails: ERR_COMPACTED_LOG  below; ERR_NOT_FOUND  beyond last_index. */

@@ -183,10 +183,10 @@ static enum raft_ballot active_lately_of(const void *ctx, uint64_t id)
     const struct lately *lately = ctx;
     const struct raft_progress *peer = raft_tracker_peek(lately->tracker, id);
     bool alive = peer && id != lately->without && raft_progress_active_lately(peer);
-    return alive && !peer->no_room ? RAFT_BALLOT_YES : RAFT_BALLOT_NO;
+    return alive && !peer->no_space ? RAFT_BALLOT_YES : RAFT_BALLOT_NO;
 }
 
-bool raft_tracker_quorum_has_room(const struct raft_tracker *self, uint64_t without)
+bool raft_tracker_quorum_has_space(const struct raft_tracker *self, uint64_t without)
 {
     struct lately lately = {self, without};
     return raft_joint_vote(&self->conf, active_lately_of, &lately) == RAFT_VOTE_WON;

@@ -41,4 +41,4 @@ enum raft_vote_result raft_tracker_tally(const struct raft_tracker *self, uint32
 /* Has a quorum of voters been heard from since the last check? */
 bool raft_tracker_quorum_active(const struct raft_tracker *self);
 /* The same over the last two periods. `without` and members with full disks count as dead. */
-bool raft_tracker_quorum_has_room(const struct raft_tracker *self, uint64_t without);
+bool raft_tracker_quorum_has_space(const struct raft_tracker *self, uint64_t without);

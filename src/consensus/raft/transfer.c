@@ -52,7 +52,7 @@ err raft_recv_timeout_now(struct raft *self, const struct raft_message *m)
 {
     raft_trace(self, RAFT_TRACE_INFO, "%" PRIx64 " is told by %" PRIx64 " to lead", self->config.id,
                m->from);
-    if (self->no_room)
+    if (self->no_space)
         return OK;
     /* No pre-vote is needed, because the leader itself asks for this election. */
     raft_hup(self, RAFT_CAMPAIGN_TRANSFER);

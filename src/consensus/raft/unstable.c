@@ -127,7 +127,7 @@ static void unstable_reserve(struct raft_unstable *self, size_t more)
 {
     if (self->head + self->count + more <= self->cap)
         return;
-    /* Entries that became stable leave room at the front. Use it if few entries have to move. */
+    /* Entries that became stable leave space at the front. Use it if few entries have to move. */
     if (self->head > self->count && self->count + more <= self->cap) {
         memmove(self->entries, &self->entries[self->head], self->count * sizeof(*self->entries));
         self->head = 0;

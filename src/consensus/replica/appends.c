@@ -306,7 +306,7 @@ void appends_done(struct replica *self, uint64_t batch)
         if (!self->appends.first)
             self->appends.end = &self->appends.first;
         if (a->out.must_sync)
-            log_pace_synced(&self->judge.log, a->issued_ms, self->now_ms);
+            log_pace_synced(&self->tracker.log, a->issued_ms, self->now_ms);
         append_finish(self, a);
     }
 }

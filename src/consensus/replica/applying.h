@@ -9,7 +9,7 @@ struct applying {
     size_t committed_at, committed_count, committed_cap;
     uint64_t skip_until;    /* the store already holds the entries up to this index */
     uint64_t rebuild_until; /* a lost store may have held the entries up to this index */
-    uint64_t prefetched;    /* the index has been told of the keys of entries up to here */
+    uint64_t prefetched;    /* the index has been notified of the keys of entries up to here */
     uint64_t clock_seen_ns; /* the last reading of the clock */
     bool conf_applied;      /* this pass applied a change of members, successful or not */
     bool empty_applied;     /* this pass applied an empty entry, such as the first of a term */

@@ -153,9 +153,9 @@ static void survey_versions(struct replica *self)
             continue;
         struct replica_peer *p = peer_health_of(self, id);
         p->version_is_fresh &= !downgrade_ended;
-        if (!judge_connected_since(&self->judge, p->id, self->now_ms))
+        if (!tracker_connected_since(&self->tracker, p->id, self->now_ms))
             self->cluster.versions.unreached_id = id;
-        if (!judge_connected_since(&self->judge, p->id, self->now_ms) || !p->version_is_fresh)
+        if (!tracker_connected_since(&self->tracker, p->id, self->now_ms) || !p->version_is_fresh)
             self->cluster.versions.lowest = (struct cluster_version){0, 0};
         else if (cluster_version_compare(p->version, self->cluster.versions.lowest) < 0)
             self->cluster.versions.lowest = p->version;

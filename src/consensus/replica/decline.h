@@ -13,7 +13,7 @@ struct decline {
      * process that stood still has yet to read what was sent to it. */
     unsigned silent_ticks;
     bool catches_up; /* see decline_until_caught_up */
-    bool has_swept;  /* since the last tick; calls that have arrived since were judged on arrival */
+    bool has_swept; /* since the last tick; calls that have arrived since were checked on arrival */
 };
 
 /* True if this member declines writes and linearizable reads. */

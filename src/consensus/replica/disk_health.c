@@ -24,7 +24,7 @@ bool disk_alarm_is_raised(const struct replica *self, uint64_t member_id)
 }
 
 /* The id of a request that raises NOSPACE for a full disk begins like the member's id. So every
- * future leader knows which alarms to lower when the disk has room again. The quota's alarm is
+ * future leader knows which alarms to lower when the disk has space again. The quota's alarm is
  * left to relief.c or to an operator. */
 static uint64_t disk_alarm_request(struct replica *self, uint64_t member_id)
 {
@@ -108,14 +108,14 @@ bool disk_store_hangs(const struct replica *self)
 
 static bool hangs(const struct replica *self)
 {
-    return self->judge.log.is_overdue || disk_store_hangs(self);
+    return self->tracker.log.is_overdue || disk_store_hangs(self);
 }
 
 void disk_health_heard(struct replica *self, const struct raft_message *message)
 {
     if (message->type != RAFT_MSG_HEARTBEAT || message->term != raft_term(self->raft))
         return;
-    self->disk.told_left_out = raft_heartbeat_left_out(message);
+    self->disk.reported_left_out = raft_heartbeat_left_out(message);
     if (self->disk.heartbeat_term != message->term)
         self->disk.first_heartbeat_ms = self->now_ms;
     self->disk.heartbeat_term = message->term;
@@ -126,7 +126,8 @@ bool disk_drops(const struct replica *self, const struct raft_message *message)
     return message->type == RAFT_MSG_APP && disk_is_full(self) &&
            message->index > raft_last_index(self->raft) &&
            (message->term > self->disk.heartbeat_term ||
-            self->now_ms < self->disk.first_heartbeat_ms + judge_heartbeats_ms(&self->judge, 2));
+            self->now_ms <
+                self->disk.first_heartbeat_ms + tracker_heartbeats_ms(&self->tracker, 2));
 }
 
 /* The leader sends no entries to a full member, unless it has raised the alarm. Nor does it send
@@ -134,7 +135,7 @@ bool disk_drops(const struct replica *self, const struct raft_message *message)
 static bool is_left_out(const struct replica *self)
 {
     if (disk_is_full(self))
-        return !disk_alarm_is_raised(self, self->member_id) || self->disk.told_left_out;
+        return !disk_alarm_is_raised(self, self->member_id) || self->disk.reported_left_out;
     return self->settings.decline_without_leader && hangs(self) && !BUG(hung_member_serves);
 }
 
@@ -162,7 +163,7 @@ bool disk_stands_back(const struct replica *self)
 
 bool disk_declines_read(const struct replica *self, uint64_t index)
 {
-    return follows(self) && self->settings.decline_without_leader && self->judge.log.is_stalled &&
+    return follows(self) && self->settings.decline_without_leader && self->tracker.log.is_stalled &&
            index > self->log.last;
 }
 
@@ -173,7 +174,7 @@ bool disk_holds_writes(const struct replica *self)
     bool is_clogged = tail_is_half_full(tail) &&
                       (disk_store_hangs(self) || tail_is_full(tail) ||
                        tail_unwritten_bytes(tail) > tail_unwritten_bytes_max(tail) / 4 * 3);
-    return self->judge.log.is_stalled || (is_clogged && !disk_is_full(self));
+    return self->tracker.log.is_stalled || (is_clogged && !disk_is_full(self));
 }
 
 static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
@@ -188,20 +189,21 @@ static void propose_alarm(struct replica *self, uint64_t member_id, bool raise)
     self->disk.alarm_retry_ms = self->now_ms + election_ms(self);
 }
 
-/* A member whose disk is full steps back, and the others go on. Only if the members with room are
+/* A member whose disk is full steps back, and the others go on. Only if the members with space are
  * no quorum does the leader raise NOSPACE for each full member, so that all members refuse requests
- * that need room. It lowers these alarms when that ends, even for a member that is gone by then. */
-static void watch_room(struct replica *self)
+ * that need space. It lowers these alarms when that ends, even for a member that is gone by then.
+ */
+static void watch_space(struct replica *self)
 {
     if (!self->leading || !raft_committed_in_term(self->raft) ||
         self->now_ms < self->disk.alarm_retry_ms)
         return;
-    bool enough = raft_quorum_has_room(self->raft, false);
+    bool enough = raft_quorum_has_space(self->raft, false);
     const struct membership *members = state_members(self->state);
     for (size_t i = 0; i < members->count && !enough; i++) {
         uint64_t id = members->members[i].id;
         bool full =
-            id == self->member_id ? disk_is_full(self) : raft_peer_has_no_room(self->raft, id);
+            id == self->member_id ? disk_is_full(self) : raft_peer_has_no_space(self->raft, id);
         if (full && !members->members[i].learner && !disk_alarm_is_raised(self, id))
             propose_alarm(self, id, true);
     }
@@ -218,7 +220,7 @@ uint64_t disk_oldest_append_ms(const struct replica *self)
 
 static void watch_stall(struct replica *self)
 {
-    log_pace_tick(&self->judge.log, disk_oldest_append_ms(self), election_ms(self), self->now_ms);
+    log_pace_tick(&self->tracker.log, disk_oldest_append_ms(self), election_ms(self), self->now_ms);
     self->disk.store_stalled = self->flush.pending && !self->disk.store_full &&
                                is_overdue(self, self->flush.moved_ms, DECLINE_AFTER_ELECTIONS);
     self->disk.store_stalled |= applying_read_hangs(self);
@@ -227,20 +229,20 @@ static void watch_stall(struct replica *self)
 void disk_health_tick(struct replica *self)
 {
     watch_stall(self);
-    watch_room(self);
+    watch_space(self);
 }
 
-/* A follower that says it has no room gets no more entries, and the writes that it has sent would
+/* A follower that says it has no space gets no more entries, and the writes that it has sent would
  * time out. It has a reserve, so it says so only when they are answered. */
-static void tell_raft(struct replica *self)
+static void notify_raft(struct replica *self)
 {
     bool full = disk_is_full(self);
     if (!full || self->leading)
         self->disk.may_write_ms = self->now_ms;
     bool finishes = !self->leading && self->proposals.pending_count &&
                     !is_overdue(self, self->disk.may_write_ms, FULL_GRACE_ELECTIONS);
-    raft_set_no_room(self->raft, full && !finishes);
-    unsigned troubles = self->judge.troubles = troubles_own(self);
+    raft_set_no_space(self->raft, full && !finishes);
+    unsigned troubles = self->tracker.troubles = troubles_own(self);
     raft_hold_elections(self->raft, troubles_imply(troubles, MUST_NOT_CAMPAIGN));
     raft_set_unfit(self->raft, troubles_imply(troubles, SHOULD_NOT_LEAD));
 }
@@ -259,6 +261,6 @@ static void watch_return(struct replica *self)
 
 void disk_health_run(struct replica *self)
 {
-    tell_raft(self);
+    notify_raft(self);
     watch_return(self);
 }

@@ -13,7 +13,7 @@
  *       to replace a damaged store  0
  *
  * A leader whose log is only slow stays, because each new leader prolongs all leases. So does one
- * whose log stalls while the others' logs are slow too (judge_should_yield).
+ * whose log stalls while the others' logs are slow too (tracker_should_yield).
  * To stand back is to decline writes and reads until the disk works and the member has caught up.
  * A leader never does, because if it could not hand over there may be no better member.
  * A part of struct replica; private to this folder. */
@@ -26,11 +26,11 @@ struct disk_health {
     uint64_t alarms[MEMBERS_MAX]; /* members whose NOSPACE was raised for a full disk */
     size_t alarm_count;
     bool log_full, store_full;
-    uint64_t may_write_ms; /* when it last had room or led */
+    uint64_t may_write_ms; /* when it last had space or led */
     uint64_t snapshot_ms;  /* when the first began to arrive; 0: it has caught up since */
     bool stood_back;       /* for its disk, in the last pass */
     uint64_t heartbeat_term, first_heartbeat_ms; /* of the newest leader */
-    bool told_left_out; /* the last heartbeat said that it gets no entries */
+    bool reported_left_out; /* the last heartbeat said that it gets no entries */
     bool store_stalled;
     bool unreadable; /* the store could not be read for a follower's snapshot */
 };
@@ -48,10 +48,10 @@ void disk_health_heard(struct replica *self, const struct raft_message *message)
  * others are a quorum. Until then it would send all that this member has missed, and use up the
  * log's reserve. */
 bool disk_drops(const struct replica *self, const struct raft_message *message);
-/* Log or store find no room for another file. */
+/* Log or store find no space for another file. */
 bool disk_is_full(const struct replica *self);
-/* True if writes wait for a stalled store. While the tail has room the stall hurts nobody, and on a
- * busy machine it is common, because the store's thread yields to all others. */
+/* True if writes wait for a stalled store. While the tail has space the stall hurts nobody, and on
+ * a busy machine it is common, because the store's thread yields to all others. */
 bool disk_store_hangs(const struct replica *self);
 /* True if the others go on without this member. */
 bool disk_stands_back(const struct replica *self);

@@ -133,7 +133,7 @@ struct replica_lease_forward {
 /* The `ask` of a learner that asks for its own promotion. */
 #define PROMOTION_OWN UINT64_MAX
 
-/* A promotion that only the leader can judge → replica_promotion_answered(ask). */
+/* A promotion that only the leader can check → replica_promotion_answered(ask). */
 struct replica_promote_forward {
     uint64_t ask;
     uint64_t leader_id;

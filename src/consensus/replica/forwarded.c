@@ -88,13 +88,14 @@ static uint64_t unread_ms(const struct replica *self, const struct raft_message 
     return age_ms < paused_ms ? age_ms : paused_ms;
 }
 
-/* The message as it is waited_ms later. The entries whose callers still wait are put in `room`. */
+/* The message as it is waited_ms later. The entries whose callers still wait are put in `scratch`.
+ */
 static struct raft_message aged(const struct replica *self, const struct raft_message *message,
-                                uint64_t waited_ms, struct raft_entry room[RAFT_ENTRIES_MAX])
+                                uint64_t waited_ms, struct raft_entry scratch[RAFT_ENTRIES_MAX])
 {
     struct raft_message later = *message;
     uint64_t common_ms = raft_proposal_time_left_ms(message);
-    later.entries = room;
+    later.entries = scratch;
     later.entry_count = 0;
     if (common_ms)
         raft_proposal_set_time_left_ms(&later, common_ms > waited_ms ? common_ms - waited_ms : 1);
@@ -102,13 +103,13 @@ static struct raft_message aged(const struct replica *self, const struct raft_me
         struct raft_entry entry = message->entries[i];
         uint64_t own_ms = raft_proposed_entry_time_left_ms(&entry);
         uint64_t left_ms = own_ms ? own_ms : common_ms;
-        bool is_told = left_ms != 0;
-        if (!is_told || left_ms > request_timeout_ms(self))
+        bool is_reported = left_ms != 0;
+        if (!is_reported || left_ms > request_timeout_ms(self))
             left_ms = request_timeout_ms(self);
         if (waited_ms >= left_ms)
             continue;
-        raft_proposed_entry_set_time_left_ms(&entry, is_told ? left_ms - waited_ms : 0);
-        room[later.entry_count++] = entry;
+        raft_proposed_entry_set_time_left_ms(&entry, is_reported ? left_ms - waited_ms : 0);
+        scratch[later.entry_count++] = entry;
     }
     return later;
 }
@@ -117,12 +118,13 @@ static struct raft_message aged(const struct replica *self, const struct raft_me
 
 /* NULL: the message proposes no change of members that could be read. */
 static const struct raft_conf_change *change_in(const struct raft_message *message,
-                                                struct raft_conf_change *room)
+                                                struct raft_conf_change *scratch)
 {
     for (size_t i = 0; i < message->entry_count; i++) {
         const struct raft_entry *entry = &message->entries[i];
         if (entry->type != RAFT_ENTRY_NORMAL)
-            return err_ok(raft_conf_change_decode(entry->type, entry->data, room)) ? room : NULL;
+            return err_ok(raft_conf_change_decode(entry->type, entry->data, scratch)) ? scratch
+                                                                                      : NULL;
     }
     return NULL;
 }
@@ -130,8 +132,8 @@ static const struct raft_conf_change *change_in(const struct raft_message *messa
 static bool is_admitted(const struct replica *self, const struct raft_message *message,
                         bool overlaps)
 {
-    struct raft_conf_change room;
-    const struct raft_conf_change *change = change_in(message, &room);
+    struct raft_conf_change scratch;
+    const struct raft_conf_change *change = change_in(message, &scratch);
     return !change || change->count == 0 || raft_proposal_unchecked(message) ||
            members_admit_forwarded(self, change->changes[0], overlaps);
 }
@@ -139,7 +141,7 @@ static bool is_admitted(const struct replica *self, const struct raft_message *m
 /* A leader that cannot hand over would gather proposals for as long as its log hangs. */
 static bool log_is_clogged(const struct replica *self)
 {
-    return raft_role(self->raft) == RAFT_LEADER && self->judge.log.is_stalled &&
+    return raft_role(self->raft) == RAFT_LEADER && self->tracker.log.is_stalled &&
            appends_are_many(self);
 }
 
@@ -150,10 +152,10 @@ static bool all_must_wait(const struct replica *self)
 
 static bool must_wait(struct replica *self, const struct raft_message *message)
 {
-    struct raft_conf_change room;
+    struct raft_conf_change scratch;
     if (all_must_wait(self))
         return true;
-    const struct raft_conf_change *change = change_in(message, &room);
+    const struct raft_conf_change *change = change_in(message, &scratch);
     if (!change || change->count == 0)
         return false;
     bool removes_us = change->changes[0].type == RAFT_REMOVE_NODE &&
@@ -183,8 +185,8 @@ static void hold(struct replica *self, const struct raft_message *message,
                  struct raft_entry *entries)
 {
     struct forwarded *forwarded = &self->forwarded;
-    struct raft_conf_change room;
-    bool overlaps = change_in(message, &room) && members_change_is_under_way(self);
+    struct raft_conf_change scratch;
+    bool overlaps = change_in(message, &scratch) && members_change_is_under_way(self);
     uint64_t longest_ms = 0;
     for (size_t i = 0; i < message->entry_count; i++) {
         /* etcd does not say how long its clients wait. Allow for as long as a handover may take. */

@@ -17,7 +17,7 @@ struct forwarded {
     struct held *held;
     size_t held_count, held_cap, held_bytes;
     bool has_swept;          /* the held messages, since the last tick */
-    uint64_t announced_term; /* the last one whose leader has told its clock */
+    uint64_t announced_term; /* the last one whose leader has reported its clock */
     int64_t leader_ahead_ms; /* that clock less ours, at least */
 };
 

@@ -9,7 +9,7 @@ static void attempt_transfer(struct replica *self)
 {
     struct handover *handover = &self->handover;
     (void)raft_peer_match(self->raft, handover->transfer_target, &handover->transfer_match);
-    judge_hand_over(&self->judge, HANDOVER_OPERATOR, handover->transfer_target);
+    tracker_hand_over(&self->tracker, HANDOVER_OPERATOR, handover->transfer_target);
 }
 
 /* Raft gives a transfer up after an election timeout, which a slow sync can outlast. Each attempt
@@ -27,12 +27,12 @@ void handover_tick(struct replica *self)
 {
     if (deserves_another_attempt(self))
         attempt_transfer(self);
-    if (!self->leading || !self->judge.troubles)
+    if (!self->leading || !self->tracker.troubles)
         return;
     struct health_cluster cluster;
     replica_health(self, &cluster);
-    if (judge_should_yield(&self->judge, &cluster))
-        judge_hand_over(&self->judge, HANDOVER_TROUBLE, judge_heir(&self->judge));
+    if (tracker_should_yield(&self->tracker, &cluster))
+        tracker_hand_over(&self->tracker, HANDOVER_TROUBLE, tracker_heir(&self->tracker));
 }
 
 void replica_transfer_leader(struct replica *self, uint64_t token, uint64_t target, uint64_t now_ms)
@@ -65,7 +65,7 @@ bool handover_before_removal(struct replica *self)
         return false;
     if (raft_transferee(self->raft) != RAFT_NONE)
         return true;
-    if (!judge_hand_over(&self->judge, HANDOVER_REMOVAL, judge_heir(&self->judge)))
+    if (!tracker_hand_over(&self->tracker, HANDOVER_REMOVAL, tracker_heir(&self->tracker)))
         return false;
     self->handover.was_for_removal = true;
     return true;

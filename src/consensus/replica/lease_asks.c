@@ -218,7 +218,7 @@ static bool awaits_place(struct lease_asks *self, const struct lease_ask *ask)
 
 /* Returns true if the question was answered. Otherwise it waits, or has been numbered and
  * forwarded. */
-static bool judge(struct replica *self, struct lease_ask *ask)
+static bool check(struct replica *self, struct lease_ask *ask)
 {
     bool elsewhere = !self->leading || self->leader != self->member_id;
     if (self->stopping)
@@ -262,7 +262,7 @@ void replica_ask_leases(struct replica *self, const struct replica_lease_ask *as
                                 .wait_index = raft_commit(self->raft),
                                 .note_index = self->leases.note_index,
                                 .round = self->leases.asked_round + 1};
-        if (judge(self, &ask))
+        if (check(self, &ask))
             continue;
         struct lease_ask *kept = malloc(sizeof(*kept));
         CHECK(kept);
@@ -315,7 +315,7 @@ static bool ask_expired(struct replica *self, const struct lease_ask *ask)
     if (self->now_ms >= ask->start_ms + request_timeout_ms(self))
         return fail(self, ask, self->leader == RAFT_NONE ? ERR_NO_LEADER : ERR_TIMEOUT);
     /* Followers can commit an entry two syncs before a slow leader has it. etcd's cannot. */
-    uint64_t log_ms = self->judge.log.is_stalled ? 0 : 2 * self->judge.log.sync_ms;
+    uint64_t log_ms = self->tracker.log.is_stalled ? 0 : 2 * self->tracker.log.sync_ms;
     if (leases_is_primary(self) && self->published.index < ask->wait_index &&
         self->now_ms >= ask->start_ms + log_ms + WAIT_APPLIED_MS)
         return fail(self, ask, ERR_TIMEOUT_WAIT_APPLIED_INDEX);
@@ -323,18 +323,18 @@ static bool ask_expired(struct replica *self, const struct lease_ask *ask)
 }
 
 /* Almost any event can end a wait. The more questions go on waiting, the less often they are
- * judged, so that they take a bounded share of the core's time. */
-static void judge_waiting(struct replica *self)
+ * checked, so that they take a bounded share of the core's time. */
+static void check_waiting(struct replica *self)
 {
     struct lease_asks *asks = &self->lease_asks;
-    asks->owes_judging = self->now_ms < asks->judge_ms;
-    if (asks->owes_judging)
+    asks->owes_checking = self->now_ms < asks->check_ms;
+    if (asks->owes_checking)
         return;
     asks->renewals_queue = asks->others_queue = false;
     size_t left = 0;
     LIST_FOREACH_SAFE (node, after, &asks->waiting) {
         struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
-        if (judge(self, ask) || ask_expired(self, ask)) {
+        if (check(self, ask) || ask_expired(self, ask)) {
             list_remove(node);
             free(ask);
         } else if (ask->number) {
@@ -344,19 +344,19 @@ static void judge_waiting(struct replica *self)
             left++;
         }
     }
-    asks->judge_ms = self->now_ms + left / ASKS_JUDGED_A_MS;
+    asks->check_ms = self->now_ms + left / ASKS_CHECKED_A_MS;
 }
 
 uint64_t lease_asks_deadline_ms(const struct replica *self)
 {
-    return self->lease_asks.owes_judging ? self->lease_asks.judge_ms : UINT64_MAX;
+    return self->lease_asks.owes_checking ? self->lease_asks.check_ms : UINT64_MAX;
 }
 
 void lease_asks_run(struct replica *self)
 {
     if (decline_is_cut_off(self) && self->leader == RAFT_NONE)
         lease_asks_leader_changed(self);
-    judge_waiting(self);
+    check_waiting(self);
     LIST_FOREACH_SAFE (node, after, &self->lease_asks.away) {
         struct lease_ask *ask = LIST_ENTRY(node, struct lease_ask, node);
         if (self->now_ms < ask->start_ms + request_timeout_ms(self))

@@ -15,9 +15,9 @@ struct lease_asks {
 
     /* Questions that could not be answered at once. */
     struct list waiting;
-    uint64_t judge_ms; /* they are not judged again before this time */
-    bool owes_judging; /* a pass has left them out */
-    struct list away;  /* forwarded to the leader */
+    uint64_t check_ms;  /* they are not checked again before this time */
+    bool owes_checking; /* a pass has left them out */
+    struct list away;   /* forwarded to the leader */
     struct map away_by_number;
     bool renewals_queue, others_queue; /* some wait for a place among those, so new ones do too */
     uint64_t ask_number;

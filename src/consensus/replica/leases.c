@@ -94,8 +94,8 @@ void leases_take_up(struct replica *self, struct lease *lease)
     if (BUG(lease_not_extended))
         lease->deadline_ms = self->now_ms + election_ms(self);
     if (left_s <= links_awaited_ttl_s(&self->links) &&
-        self->judge.inherited_until_ms < lease->deadline_ms)
-        self->judge.inherited_until_ms = lease->deadline_ms;
+        self->tracker.inherited_until_ms < lease->deadline_ms)
+        self->tracker.inherited_until_ms = lease->deadline_ms;
     lease->queue_at = 0;
     lease_queue_add(&self->leases.queue, lease);
 }
@@ -132,7 +132,7 @@ static void watch_leadership(struct replica *self)
         return;
     self->leases.term = term;
     self->leases.led_ms = self->now_ms + predecessor_renews_ms(self);
-    self->judge.inherited_until_ms = 0;
+    self->tracker.inherited_until_ms = 0;
     self->leases.scan_from = 0;
     self->leases.note_index = 0;
     self->leases.scanned = term == 0;
@@ -211,7 +211,7 @@ void leases_doubt_leadership(struct replica *self)
 
 void leases_tick(struct replica *self)
 {
-    if (judge_answering_voters(&self->judge) <= raft_conf(self->raft)->voters.count / 2)
+    if (tracker_answering_voters(&self->tracker) <= raft_conf(self->raft)->voters.count / 2)
         leases_doubt_leadership(self);
 }
 
@@ -336,7 +336,7 @@ static void expire(struct replica *self)
 bool leases_may_propose(const struct replica *self)
 {
     bool leads = leases_is_primary(self) || (BUG(lease_revoke_forwarded) && self->leases.term != 0);
-    return leads && !self->leases.unconfirmed && !self->stopping && !self->judge.log.is_stalled;
+    return leads && !self->leases.unconfirmed && !self->stopping && !self->tracker.log.is_stalled;
 }
 
 static void run_expiry(struct replica *self)

@@ -1,10 +1,10 @@
 /* Changes of members: what must hold before one is proposed.
  *
- *     add, remove, update ── judged where they were asked for ──> proposed (raft forwards)
- *     promote ──> waiting ─┬─ leads: judged ──────────────────────> proposed
+ *     add, remove, update ── checked where they were asked for ──> proposed (raft forwards)
+ *     promote ──> waiting ─┬─ leads: checked ──────────────────────> proposed
  *                          └─ follows: away, to the leader ─ answer ─> answered, or waiting again
  *
- * A change may wait behind others, so it is judged again when raft gets it. The leader judges a
+ * A change may wait behind others, so it is checked again when raft gets it. The leader checks a
  * forwarded change too. The protocol has no refusal for it, so its caller times out, as in etcd.
  *
  * Only the leader knows a learner's progress, so a promotion is forwarded to it as a request. When
@@ -68,9 +68,9 @@ bool members_admit_forwarded(const struct replica *self, struct raft_conf_single
     if (health_keeps_quorum(&cluster, step, change.node_id) &&
         (!overlaps || health_may_overlap(&cluster, step)))
         return true;
-    judge_say(&self->judge,
-              "drops a change of the member %" PRIx64 ": it would endanger the quorum",
-              change.node_id);
+    tracker_say(&self->tracker,
+                "drops a change of the member %" PRIx64 ": it would endanger the quorum",
+                change.node_id);
     return false;
 }
 
@@ -82,7 +82,7 @@ bool members_change_is_under_way(struct replica *self)
 bool members_change_must_wait(const struct replica *self)
 {
     return raft_conf_change_pending(self->raft) ||
-           (!judge_knows_peers(&self->judge) && !BUG(new_leader_changes));
+           (!tracker_knows_peers(&self->tracker) && !BUG(new_leader_changes));
 }
 
 /* Checked on the leader. A voter passes here and is refused when the entry is applied, as in
@@ -140,7 +140,7 @@ static bool fail(struct replica *self, const struct promotion *p, err error)
 }
 
 /* Decides as the leader. Returns true if the promotion was answered or proposed. */
-static bool judge_here(struct replica *self, const struct promotion *p)
+static bool check_here(struct replica *self, const struct promotion *p)
 {
     err e = OK;
     if (self->published.index < p->wait_index) {
@@ -200,7 +200,7 @@ static bool promotion_run(struct replica *self, struct promotion *p)
     if (learners_is_replica(self, p->id) && !BUG(replica_promoted))
         return fail(self, p, ERR_LEARNER_IS_REPLICA);
     if (leads)
-        return judge_here(self, p);
+        return check_here(self, p);
     if (p->from_member)
         return fail(self, p, ERR_NOT_LEADER);
     if (self->leader != RAFT_NONE && !self->leading && self->now_ms >= p->retry_ms)

@@ -18,7 +18,7 @@ struct promotions {
 void members_withdraw(struct replica *self, uint64_t token);
 /* True if this member leads, and its log holds a change that is not applied. */
 bool members_change_is_under_way(struct replica *self);
-/* True while this leader cannot judge a change: the last one is not applied, or it is new. */
+/* True while this leader cannot check a change: the last one is not applied, or it is new. */
 bool members_change_must_wait(const struct replica *self);
 /* Call one of these two just before raft gets a change. overlaps: another was under way when it
  * arrived. Fails: as health_check_strictly. */

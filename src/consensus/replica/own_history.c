@@ -197,8 +197,8 @@ void own_history_tick(struct replica *self)
     bool asks = lacks_id(self) && !own->has_seen_all && own->asked_term != own->known.term;
     if (asks)
         own->asked_term = own->known.term;
-    self->effects.probe_peers |= asks || own->wants_probe || own->told_version != own->version;
-    own->told_version = own->version;
+    self->effects.probe_peers |= asks || own->wants_probe || own->reported_version != own->version;
+    own->reported_version = own->version;
     own->wants_probe = false;
 }
 
@@ -351,7 +351,7 @@ bool replica_is_fenced(const struct replica *self)
 }
 
 /* theirs is NULL if the call is a leader's raft message. Tried by stranger_test.c. */
-static enum replica_verdict judge_stranger(struct replica *self, uint64_t id,
+static enum replica_verdict check_stranger(struct replica *self, uint64_t id,
                                            const struct history *theirs)
 {
     if (self->history.known.is_fenced)
@@ -377,13 +377,13 @@ static enum replica_verdict note_rollback(struct replica *self, uint64_t lost_in
     return VERDICT_ROLLED_BACK;
 }
 
-enum replica_verdict own_history_judge(struct replica *self, const struct raft_message *message)
+enum replica_verdict own_history_check(struct replica *self, const struct raft_message *message)
 {
     if (!message->term || message->term > RAFT_NUMBER_MAX || message->commit > RAFT_NUMBER_MAX)
         return VERDICT_NONE; /* raft refuses it */
     if ((message->type == RAFT_MSG_HEARTBEAT || message->type == RAFT_MSG_APP) && is_alone(self) &&
         !membership_was_removed(state_members(self->state), message->from))
-        return judge_stranger(self, message->from, NULL);
+        return check_stranger(self, message->from, NULL);
     if (rollback_refuses(self, message))
         return refuse_and_alert(self);
     if (!replica_is_rolled_back(self) && rollback_is_shown_by(self, message)) {
@@ -420,7 +420,7 @@ enum replica_verdict replica_peer_history(struct replica *self, uint64_t id,
     if (membership_was_removed(members, id))
         return history_removal_binds(&own->known, theirs) ? VERDICT_NONE : VERDICT_OTHER_HISTORY;
     if (theirs->index && has_always_been_alone(self))
-        return judge_stranger(self, id, theirs);
+        return check_stranger(self, id, theirs);
     if (!theirs->index && is_alone(self))
         (void)note_stranger(self, id);
     if (histories_differ(&own->known, theirs)) {

@@ -26,7 +26,7 @@ struct stranger {
 struct own_history {
     struct history known;
     uint64_t version;             /* rises when `known` should be stored */
-    uint64_t told_version;        /* at the last probe */
+    uint64_t reported_version;    /* at the last probe */
     uint64_t drawn_id;            /* what this member would propose */
     uint64_t drawn_term;          /* in which it has done so */
     uint64_t pending_id;          /* rule 3 */
@@ -54,4 +54,4 @@ void own_history_read_id(struct replica *self, const struct raft_entry *entry);
 void own_history_logged(struct replica *self, const struct raft_entry *entries, size_t count);
 void own_history_applied(struct replica *self, const struct raft_entry *entry);
 /* Before a message is stepped. */
-enum replica_verdict own_history_judge(struct replica *self, const struct raft_message *message);
+enum replica_verdict own_history_check(struct replica *self, const struct raft_message *message);

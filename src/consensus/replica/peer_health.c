@@ -45,7 +45,7 @@ void peer_health_forget(struct replica *self, uint64_t id)
     struct replica_peer *p = peer_health_find(self, id);
     if (p)
         *p = self->peers.items[--self->peers.count];
-    judge_note_disconnected(&self->judge, id);
+    tracker_note_disconnected(&self->tracker, id);
 }
 
 /* Proposes an empty entry after a snapshot was sent. etcd measures its progress by entries alone.
@@ -65,10 +65,10 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
     struct replica_peer *p = peer_health_of(self, id);
     switch (event) {
     case PEER_ACTIVE:
-        judge_note_connected(&self->judge, id);
+        tracker_note_connected(&self->tracker, id);
         break;
     case PEER_INACTIVE:
-        judge_note_disconnected(&self->judge, id);
+        tracker_note_disconnected(&self->tracker, id);
         p->version_is_fresh = p->renewal.is_known = p->renewal.is_fresh = false;
         raft_report_interrupted(self->raft, id);
         leases_doubt_leadership(self);
@@ -77,7 +77,7 @@ void replica_peer_report(struct replica *self, uint64_t id, enum replica_peer_ev
         break;
     case PEER_UNDIALABLE:
     case PEER_DIALABLE:
-        judge_peer_of(&self->judge, id)->is_undialable = event == PEER_UNDIALABLE;
+        tracker_peer_of(&self->tracker, id)->is_undialable = event == PEER_UNDIALABLE;
         break;
     case PEER_GONE:
         campaign_peer_gone(&self->campaign, id);
@@ -108,9 +108,9 @@ void replica_peer_probed(struct replica *self, uint64_t id, const struct probe_r
 {
     self->now_ms = now_ms;
     if (report->parts & PROBE_ROUND_TRIP)
-        judge_note_probe(&self->judge, id, report->round_trip_us);
+        tracker_note_probe(&self->tracker, id, report->round_trip_us);
     if (report->parts & PROBE_TROUBLES)
-        judge_peer_of(&self->judge, id)->troubles = report->troubles;
+        tracker_peer_of(&self->tracker, id)->troubles = report->troubles;
     if (report->parts & PROBE_FILES)
         renewal_note_files(self, id, report->files);
     if (report->parts & PROBE_LEARNERS) {

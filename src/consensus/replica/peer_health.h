@@ -1,5 +1,5 @@
-/* One record for each other member: what it has told of its version, settings, files and users.
- * The record outlasts a connection. What ends with the connection goes to health/judge.h.
+/* One record for each other member: what it has reported its version, settings, files and users.
+ * The record outlasts a connection. What ends with the connection goes to health/tracker.h.
  * A part of struct replica; private to this folder. */
 #pragma once
 

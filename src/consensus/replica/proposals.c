@@ -11,7 +11,7 @@
  *    and to send it again cannot make it take effect twice. No clock has a part in this.
  * 2. That needs every entry to be applied here. A received snapshot hides some, but it also ends
  *    the replica with all its proposals.
- * 3. Only clients' entries are bound. A change of members is never repeated, because it was judged
+ * 3. Only clients' entries are bound. A change of members is never repeated, because it was checked
  *    by the members of its time. An entry without a caller cannot be withdrawn.
  * 4. Nothing is sent, or sent again, once its caller has given up.
  * 5. A proposal that raft was ever given is not declined.
@@ -146,7 +146,7 @@ void replica_propose(struct replica *self, const struct replica_proposal *propos
         p->data = from->data;
         p->blob = raft_blob_ref(from->blob);
         p->auth_revision = from->auth_revision;
-        p->needs_room = from->needs_room;
+        p->needs_space = from->needs_space;
         p->until_swept = from->until_swept;
         if (from->deadline_ms && from->deadline_ms < p->write.due_ms)
             p->write.due_ms = from->deadline_ms;
@@ -328,9 +328,9 @@ static struct raft_entry entry_of(const struct replica *self, const struct pendi
     return entry;
 }
 
-static bool lacks_room(const struct replica *self, const struct pending *p)
+static bool lacks_space(const struct replica *self, const struct pending *p)
 {
-    return p->needs_room && relief_holds_writes(self);
+    return p->needs_space && relief_holds_writes(self);
 }
 
 /* Apply would refuse it, so it must not take the link from others. True if it has been answered. */
@@ -356,9 +356,9 @@ static struct pending *next_entry(struct replica *self)
         struct pending *p = LIST_ENTRY(write, struct pending, write);
         if (is_given_up(self, p)) {
             fail(self, p, ERR_CONTEXT_DEADLINE);
-        } else if (lacks_room(self, p)) {
+        } else if (lacks_space(self, p)) {
             flow_remove(&self->proposals.flow, write);
-            list_push(&self->proposals.roomless, &p->by_stage);
+            list_push(&self->proposals.without_space, &p->by_stage);
         } else if (!refuse_stale(self, p) && !shed(self, p)) {
             return p;
         }
@@ -418,7 +418,8 @@ static bool awaits_stream(const struct replica *self)
     uint64_t leader = raft_leader(self->raft);
     return leader != RAFT_NONE && leader != self->member_id &&
            self->now_ms < self->proposals.resume_ms + election_ms(self) &&
-           !judge_connected_since(&self->judge, leader, self->now_ms - self->settings.heartbeat_ms);
+           !tracker_connected_since(&self->tracker, leader,
+                                    self->now_ms - self->settings.heartbeat_ms);
 }
 
 /* Calls that lay in sockets while this process stood still are read before the cancellations behind
@@ -484,7 +485,7 @@ void proposals_send(struct replica *self)
     note_link_backlog(self);
     flow_set_term(&self->proposals.flow, raft_term(self->raft));
     if (!relief_holds_writes(self))
-        requeue(self, &self->proposals.roomless);
+        requeue(self, &self->proposals.without_space);
     struct pending *p;
     while (!disk_holds_writes(self) && (p = next_entry(self)) && send_entries(self, p))
         continue;
@@ -499,7 +500,7 @@ void proposals_appended(struct replica *self, const struct raft_entry *entries, 
         if (!p)
             continue;
         flow_returned(&proposals->flow, &p->write);
-        proposals->has_new_room = flow_holds_any(&proposals->flow);
+        proposals->has_new_space = flow_holds_any(&proposals->flow);
     }
 }
 
@@ -509,7 +510,7 @@ bool proposals_requeue_lost(struct replica *self)
     uint64_t term = BUG(repeated_too_early) ? raft_term(self->raft) : self->applied_term;
     if (!has_bound_before(self, term))
         return false;
-    requeue(self, &self->proposals.roomless);
+    requeue(self, &self->proposals.without_space);
     requeue(self, &self->proposals.bound);
     return true;
 }
@@ -558,7 +559,7 @@ struct pending *proposals_take(struct replica *self, uint64_t request_id)
 void proposals_answer(struct replica *self, struct pending *p, const struct state_result *result)
 {
     flow_answered(&self->proposals.flow, &p->write, self->now_ms);
-    self->proposals.has_new_room = flow_holds_any(&self->proposals.flow);
+    self->proposals.has_new_space = flow_holds_any(&self->proposals.flow);
     if (p->kind == PENDING_ENTRY && auth_peers_refuse(self, p->data)) {
         publish_error(self, p->token, REPLY_RESULT, ERR_AUTH_REVISION_BEHIND);
         pending_free(self, p);
@@ -612,8 +613,8 @@ static err cause_of(const struct replica *self, const struct pending *p)
     if (self->leader == RAFT_NONE)
         return ERR_TIMEOUT;
     bool connected = self->leader == self->member_id
-                         ? judge_quorum_connected_since(&self->judge, p->start_ms)
-                         : judge_connected_since(&self->judge, self->leader, p->start_ms);
+                         ? tracker_quorum_connected_since(&self->tracker, p->start_ms)
+                         : tracker_connected_since(&self->tracker, self->leader, p->start_ms);
     return connected ? ERR_TIMEOUT : ERR_TIMEOUT_DUE_TO_CONNECTION_LOST;
 }
 
@@ -628,12 +629,12 @@ static void fail_orphans(struct replica *self)
         struct pending *p = LIST_ENTRY(node, struct pending, by_stage);
         if (p->sent_term >= self->applied_term)
             break;
-        if (!judge_connected_since(&self->judge, p->sent_to, self->now_ms))
+        if (!tracker_connected_since(&self->tracker, p->sent_to, self->now_ms))
             fail(self, p, ERR_TIMEOUT_DUE_TO_LEADER_FAIL);
     }
 }
 
-void replica_told_removed(struct replica *self, uint64_t now_ms)
+void replica_learn_removal(struct replica *self, uint64_t now_ms)
 {
     const struct state_result done = {.op.kind = STATE_MEMBERS};
     self->now_ms = now_ms;
@@ -719,7 +720,7 @@ void proposals_init(struct replica *self)
     list_init(&proposals->aging);
     list_init(&proposals->sweeping);
     flow_init(&proposals->flow);
-    list_init(&proposals->roomless);
+    list_init(&proposals->without_space);
     list_init(&proposals->unsent_changes);
     list_init(&proposals->bound);
     list_init(&proposals->unbound);

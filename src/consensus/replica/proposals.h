@@ -21,7 +21,7 @@ struct pending {
     uint64_t sent_term;     /* in which raft was last given it; 0: never */
     uint64_t sent_to;       /* the leader then */
     uint64_t auth_revision; /* as in replica_proposal */
-    bool needs_room;
+    bool needs_space;
     bool until_swept;
     int64_t compact_revision;  /* while it waits for the sweep */
     struct state_result swept; /* the answer that waits for the sweep; it has no children */
@@ -38,9 +38,9 @@ struct proposals {
     struct list aging;    /* oldest first */
     struct list sweeping; /* physical compactions that are applied but not yet swept */
     struct flow flow;     /* entries that wait for raft, lost ones included, and those in flight */
-    bool has_new_room;    /* for entries that flow holds, so another pass is due */
+    bool has_new_space;   /* for entries that flow holds, so another pass is due */
     /* By stage, each oldest first. */
-    struct list roomless;       /* unsent ones that wait for room under the quota */
+    struct list without_space;  /* unsent ones that wait for space under the quota */
     struct list unsent_changes; /* of members: sent one at a time, without blocking entries */
     struct list bound;          /* entries that enter a log in one and the same term, or never */
     struct list unbound;        /* the other entries that were sent */

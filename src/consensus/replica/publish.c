@@ -84,9 +84,9 @@ static struct replica_view view_of(struct replica *self, const struct mvcc_view 
         .is_rebuilding = self->published.index < self->applying.rebuild_until,
         .is_removed = self->is_removed,
         .is_published = cluster_is_published(self),
-        .disk_stalled = !disk_full && (self->judge.log.is_stalled || self->disk.store_stalled),
+        .disk_stalled = !disk_full && (self->tracker.log.is_stalled || self->disk.store_stalled),
         .store_stalled = self->disk.store_stalled,
-        .log_stalled = self->judge.log.is_stalled,
+        .log_stalled = self->tracker.log.is_stalled,
         .disk_full = disk_full,
         .troubles = troubles_own(self),
         .files = self->renewal.files,
@@ -140,8 +140,8 @@ void publish_view(struct replica *self)
         atomic_store_explicit(&self->published.view, view, memory_order_release);
         /* Report changed members with the view that shows them. Their entry may have been applied
          * passes ago, if a long entry after it held this view back. */
-        bool told = !BUG(member_never_called) || self->applying.conf_applied;
-        self->effects.members_changed |= !old || (old->members != next.members && told);
+        bool reported = !BUG(member_never_called) || self->applying.conf_applied;
+        self->effects.members_changed |= !old || (old->members != next.members && reported);
         if (old)
             epoch_retire(self->epoch, &old->retired, view_free);
         self->effects.view_changed = true;

@@ -124,10 +124,10 @@ static void end_round(struct replica *self)
         act.freed_bytes < share_of_quota(self, FUTILE_PERCENT) && in_use(self) >= low_mark(self);
     relief->futile_ms = is_futile ? self->now_ms : 0;
     relief->futile_bytes = in_use(self);
-    if (is_futile && !relief->told_full)
+    if (is_futile && !relief->reported_full)
         publish_act(self,
                     (struct replica_act){.kind = ACT_STAYS_FULL, .in_use_bytes = in_use(self)});
-    relief->told_full |= is_futile;
+    relief->reported_full |= is_futile;
 }
 
 static void step_round(struct replica *self)
@@ -151,7 +151,7 @@ static void step_round(struct replica *self)
 static void compact(struct replica *self)
 {
     struct relief *relief = &self->relief;
-    relief->told_full &= in_use(self) >= low_mark(self);
+    relief->reported_full &= in_use(self) >= low_mark(self);
     if (relief->asked > compacted(self) &&
         self->now_ms < relief->asked_ms + request_timeout_ms(self))
         return;
@@ -217,18 +217,18 @@ void relief_note_restore(struct replica *self)
         self->relief.alarm_cause = CAUSE_QUOTA;
 }
 
-static void wait_for_room(struct replica *self)
+static void wait_for_space(struct replica *self)
 {
     const struct replica_compaction *settings = &self->settings.compaction;
     struct relief *relief = &self->relief;
-    if (!settings->waits_for_room || in_use(self) < settings->quota_bytes ||
+    if (!settings->waits_for_space || in_use(self) < settings->quota_bytes ||
         state_alarm_is_raised(self->state, ALARM_NOSPACE)) {
         relief->raise_ms = 0;
         return;
     }
     if (!relief->raise_ms || decline_is_due(self)) /* its sweeps are behind, too */
         relief->raise_ms = self->now_ms + RAISE_AFTER_MS;
-    if (self->now_ms < relief->raise_ms || list_empty(&self->proposals.roomless))
+    if (self->now_ms < relief->raise_ms || list_empty(&self->proposals.without_space))
         return;
     propose_alarm(self, self->member_id, true);
     relief->raise_ms = self->now_ms + election_ms(self);
@@ -283,7 +283,7 @@ void relief_run(struct replica *self)
     if (settings->quota_percent) {
         sample(self);
         compact(self);
-        wait_for_room(self);
+        wait_for_space(self);
     }
     lift_alarm(self);
 }

@@ -16,10 +16,10 @@
  *  4. A member lifts only the NOSPACE that names it, after 10 s with 2 % of the quota free. Another
  *     member may still be full. The leader does the same for an ID that is no member's: a removed
  *     one, or one of the cluster whose snapshot was restored.
- *  5. At the quota, a member's writes that need room wait for it. Deletions and compactions pass
- *     them. The member raises NOSPACE only if no room has come after three seconds, and the waiting
- *     writes then fail by that alarm. Otherwise one slow sync during a compaction would stop all
- *     writes for ten seconds.
+ *  5. At the quota, a member's writes that need space wait for it. Deletions and compactions pass
+ *     them. The member raises NOSPACE only if no space has come after three seconds, and the
+ * waiting writes then fail by that alarm. Otherwise one slow sync during a compaction would stop
+ * all writes for ten seconds.
  *  6. Without the setting nothing is compacted, and a member lifts its NOSPACE only if the quota
  *     alone has raised it, once a tenth of the quota is free. etcd's tools disarm it after a
  *     defragmentation, which they skip because our files shrink by themselves. Any other alarm
@@ -49,7 +49,7 @@ struct relief {
 
     uint64_t futile_ms;   /* when the last round ended, if it freed too little; else 0 */
     int64_t futile_bytes; /* in use then */
-    bool told_full;       /* since the store was last below the low mark */
+    bool reported_full;   /* since the store was last below the low mark */
 
     enum { CAUSE_NONE, CAUSE_QUOTA, CAUSE_OTHER } alarm_cause; /* of this member's NOSPACE */
     bool has_manual_alarm; /* since no NOSPACE stood, one was raised that is not a quota's */

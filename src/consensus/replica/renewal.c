@@ -35,7 +35,7 @@ void renewal_note_files(struct replica *self, uint64_t id, enum files_state stat
     if (state == FILES_SOUND)
         *peer = (struct renewal_peer){0};
     peer->files = state;
-    peer->told_ms = self->now_ms;
+    peer->reported_ms = self->now_ms;
     peer->is_known = peer->is_fresh = true;
 }
 
@@ -86,8 +86,8 @@ static void take_over(struct replica *self, uint64_t wanting_id)
 {
     const struct replica_peer *leader = peer_health_find(self, self->leader);
     if (!leader || !leader->renewal.is_known || leader->renewal.files == FILES_SOUND ||
-        leader->id == wanting_id || !judge_may_lead(&self->judge) ||
-        !judge_hand_over(&self->judge, HANDOVER_RESYNC, self->member_id))
+        leader->id == wanting_id || !tracker_may_lead(&self->tracker) ||
+        !tracker_hand_over(&self->tracker, HANDOVER_RESYNC, self->member_id))
         return;
     publish_act(self, (struct replica_act){.kind = ACT_ASKS_TO_LEAD, .member_id = wanting_id});
 }

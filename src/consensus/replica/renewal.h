@@ -27,7 +27,7 @@ enum files_state {
     FILES_SOUND,
     FILES_DAMAGED,
     FILES_WANT_STORE, /* damaged, and the member is ready for a new store */
-    FILES_UNTOLD,     /* of a peer: it runs etcd */
+    FILES_UNREPORTED, /* of a peer: it runs etcd */
 };
 
 void replica_set_files(struct replica *self, enum files_state state);
@@ -48,7 +48,7 @@ struct renewal_peer {
     enum files_state files;
     bool is_known; /* told over the present connection */
     bool is_fresh; /* told since the last tick */
-    uint64_t told_ms;
+    uint64_t reported_ms;
     unsigned tries;
     uint64_t try_after_ms;
 };

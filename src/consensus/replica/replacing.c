@@ -49,8 +49,8 @@ static err may_spare(const struct replica *self, const struct member *member)
 
 static err may_remove(const struct replica *self, const struct member *old)
 {
-    bool is_connected =
-        old->id == self->member_id || judge_connected_since(&self->judge, old->id, self->now_ms);
+    bool is_connected = old->id == self->member_id ||
+                        tracker_connected_since(&self->tracker, old->id, self->now_ms);
     return is_connected && !BUG(replace_connected) ? ERR_MEMBER_CONNECTED : may_spare(self, old);
 }
 
@@ -94,7 +94,7 @@ void replica_replace_member(struct replica *self, uint64_t token, const struct r
 static bool has_helper(const struct replica *self)
 {
     for (size_t i = 0; i < self->peers.count; i++)
-        if (judge_connected_since(&self->judge, self->peers.items[i].id, self->now_ms) &&
+        if (tracker_connected_since(&self->tracker, self->peers.items[i].id, self->now_ms) &&
             self->peers.items[i].learners.has_limit)
             return true;
     return false;
@@ -114,12 +114,13 @@ static bool stays(const struct replica *self, const struct replica_peer *peer, u
     const struct renewal_peer *report = &peer->renewal;
     if (BUG(replace_together))
         return true;
-    if (!report->is_known || report->told_ms + REPORT_AGE_MS_MAX < self->now_ms)
+    if (!report->is_known || report->reported_ms + REPORT_AGE_MS_MAX < self->now_ms)
         return false;
     if (report->files == FILES_DAMAGED)
-        return peer->id > self->member_id && report->told_ms >= damaged_ms + PRECEDENCE_MS;
+        return peer->id > self->member_id && report->reported_ms >= damaged_ms + PRECEDENCE_MS;
     /* An earlier report may have crossed ours on the way. */
-    return report->files != FILES_WANT_STORE && report->told_ms >= damaged_ms + election_ms(self);
+    return report->files != FILES_WANT_STORE &&
+           report->reported_ms >= damaged_ms + election_ms(self);
 }
 
 bool replica_may_stop_for_repair(const struct replica *self, uint64_t damaged_ms)

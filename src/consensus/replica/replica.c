@@ -29,21 +29,21 @@ static err log_start(struct replica *self, const struct replica_config *config)
     return log_cache_init(&self->log, &config->log, &start, bytes);
 }
 
-static void judge_start(struct replica *self, const struct replica_config *config)
+static void check_start(struct replica *self, const struct replica_config *config)
 {
-    self->judge = (struct judge){.raft = self->raft,
-                                 .now_ms = &self->now_ms,
-                                 .member_id = config->member_id,
-                                 .heartbeat_ms = config->heartbeat_ms,
-                                 .election_ticks = config->election_ticks,
-                                 .pre_vote = config->pre_vote,
-                                 .fast_failover = config->fast_failover,
-                                 .no_disk_failover = config->no_disk_failover,
-                                 .trace = config->trace,
-                                 .trace_ctx = config->trace_ctx};
+    self->tracker = (struct tracker){.raft = self->raft,
+                                     .now_ms = &self->now_ms,
+                                     .member_id = config->member_id,
+                                     .heartbeat_ms = config->heartbeat_ms,
+                                     .election_ticks = config->election_ticks,
+                                     .pre_vote = config->pre_vote,
+                                     .fast_failover = config->fast_failover,
+                                     .no_disk_failover = config->no_disk_failover,
+                                     .trace = config->trace,
+                                     .trace_ctx = config->trace_ctx};
     bool is_founder = config->start.began_empty && !config->start.history.is_forced;
-    campaign_init(&self->campaign, &self->judge, is_founder ? config->founder_wait_ms : 0);
-    links_init(&self->links, &self->judge, &self->campaign);
+    campaign_init(&self->campaign, &self->tracker, is_founder ? config->founder_wait_ms : 0);
+    links_init(&self->links, &self->tracker, &self->campaign);
 }
 
 static err raft_start(struct replica *self, const struct replica_config *config)
@@ -196,7 +196,7 @@ err replica_new(const struct replica_config *config, struct replica **ret_replic
         replica_free(self);
         return e;
     }
-    judge_start(self, config);
+    check_start(self, config);
     own_history_init(self, config);
     auth_peers_init(self, config);
     disk_recall_alarms(self);
@@ -282,7 +282,7 @@ static void step(struct replica *self, const struct raft_message *message)
         forwarded_heard(self, message);
         decline_heard(self, message);
         disk_health_heard(self, message);
-        judge_heard(&self->judge, message);
+        tracker_heard(&self->tracker, message);
         campaign_heard(&self->campaign, message);
         links_heard(&self->links, message);
     }
@@ -292,7 +292,7 @@ enum replica_verdict replica_step(struct replica *self, const struct raft_messag
                                   uint64_t now_ms)
 {
     self->now_ms = now_ms;
-    enum replica_verdict verdict = own_history_judge(self, message);
+    enum replica_verdict verdict = own_history_check(self, message);
     if (verdict == VERDICT_NONE && !disk_drops(self, message))
         step(self, message);
     return verdict;
@@ -307,7 +307,7 @@ void replica_log_done(struct replica *self, uint64_t batch, uint64_t now_ms)
 {
     self->now_ms = now_ms;
     CHECK(batch < self->appends.next_batch);
-    log_pace_answered(&self->judge.log, disk_oldest_append_ms(self), election_ms(self), now_ms);
+    log_pace_answered(&self->tracker.log, disk_oldest_append_ms(self), election_ms(self), now_ms);
     appends_done(self, batch);
 }
 
@@ -326,7 +326,7 @@ static void pass_begin(struct replica *self, uint64_t now_ms)
     self->effects = (struct replica_effects){.stopped = stopped};
     self->appends.out_count = 0;
     self->promotions.outcome_count = self->promotions.forward_count = 0;
-    self->proposals.has_new_room = false;
+    self->proposals.has_new_space = false;
     self->applying.empty_applied = false;
     self->applying.conf_applied = false;
 }
@@ -375,8 +375,8 @@ static void pass_tick(struct replica *self)
     if (raft_leader(self->raft) != RAFT_NONE || !self->appends.first)
         raft_tick(self->raft);
     disk_health_tick(self);
-    self->judge.troubles = troubles_own(self);
-    judge_tick(&self->judge);
+    self->tracker.troubles = troubles_own(self);
+    tracker_tick(&self->tracker);
     handover_tick(self);
     campaign_tick(&self->campaign);
     self->effects.probe_peers |= links_tick(&self->links);
@@ -412,7 +412,7 @@ static void pass_leadership(struct replica *self, const struct raft_soft_state *
         replica_fell_behind(self);
     self->leader_since_ms = self->now_ms ? self->now_ms : 1;
     self->leaderless_since_ms = 0;
-    judge_note_leader(&self->judge);
+    tracker_note_leader(&self->tracker);
     self->leader_changes++;
     lease_asks_leader_changed(self);
     self->cluster.publish_retry_ms = 0;
@@ -567,7 +567,7 @@ const struct replica_effects *replica_pass(struct replica *self, uint64_t now_ms
     pass_evict_entries(self);
     tail_shed(self->tail);
     (void)epoch_reclaim(self->epoch, RECLAIM_MAX);
-    pass_end(self, more || self->proposals.has_new_room);
+    pass_end(self, more || self->proposals.has_new_space);
     return &self->effects;
 }
 

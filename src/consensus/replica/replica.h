@@ -74,8 +74,8 @@ struct replica_compaction {
     /* Besides these (relief.h): when so much of the quota is in use; 0: never. */
     unsigned quota_percent;
     int64_t quota_bytes;
-    bool waits_for_room; /* the replica enforces the quota: rule 5 of relief.h */
-    uint64_t keep_ms;    /* the history that this spares */
+    bool waits_for_space; /* the replica enforces the quota: rule 5 of relief.h */
+    uint64_t keep_ms;     /* the history that this spares */
 };
 
 /* Large writes wait while the network does not take what was sent (flow/flow.h). A pass is due when
@@ -92,7 +92,7 @@ struct replica_config {
     const char *name; /* what it publishes of itself; copied */
     struct text_list client_urls;
     const struct membership *boot;         /* members before any is applied; copied; may be NULL */
-    struct cluster_version server_version; /* 3.7: told to others, and the bound below */
+    struct cluster_version server_version; /* 3.7: sent to others, and the bound below */
     struct cluster_version version_max;    /* --cluster-version-max; major 0: server_version */
 
     unsigned heartbeat_ms;
@@ -180,7 +180,7 @@ void replica_caller_refused(struct replica *self);
 /* False if no client has ever written a key, and there is no lease or user. */
 bool replica_state_has_client_data(struct state *state);
 
-/* A peer of this cluster ID has told its history, or a zeroed one. It need not be a member. */
+/* A peer of this cluster ID has reported its history, or a zeroed one. It need not be a member. */
 enum replica_verdict replica_peer_history(struct replica *self, uint64_t id,
                                           const struct history *theirs);
 /* This member's history. The caller stores it whenever a view has a new history_version, and need
@@ -214,7 +214,7 @@ struct replica_proposal {
     uint64_t connection;  /* any number that tells it from the others, with which it takes turns */
     uint64_t auth_revision; /* it is refused unsent once a later one is applied; 0: never */
     bool crowds;            /* its connection has nearly used up its credit */
-    bool needs_room;        /* it waits while the quota is full (relief.h) */
+    bool needs_space;       /* it waits while the quota is full (relief.h) */
     bool until_swept;       /* a physical compaction: answered once it has finished, or has stood
                              * still for the time below */
 };
@@ -253,7 +253,7 @@ void replica_change_members(struct replica *self, uint64_t token,
                             const struct member_change *change, bool from_member, uint64_t now_ms);
 /* A peer reports that this member has been removed. Answers the local requests for that removal,
  * because no peer will send this member the committed entry any more. */
-void replica_told_removed(struct replica *self, uint64_t now_ms);
+void replica_learn_removal(struct replica *self, uint64_t now_ms);
 /* The outcome of a promote_forward. An error that is not one of the leader's refusals means that no
  * answer came. */
 void replica_promotion_answered(struct replica *self, uint64_t ask, err error, uint64_t now_ms);
@@ -305,16 +305,16 @@ struct replica_flushed {
     uint64_t synced_index; /* newest frame durable: the log may let go of what lies before */
     struct mvcc_space space;
     uint64_t disk_free_bytes; /* 0: none, or unknown */
-    bool disk_full;           /* no room for a further segment */
+    bool disk_full;           /* no space for a further segment */
 };
 void replica_flush_done(struct replica *self, const struct replica_flushed *flushed,
                         uint64_t now_ms);
-/* A compaction has freed room without a flush. Without this call, the quota would count that room
+/* A compaction has freed space without a flush. Without this call, the quota would count that space
  * until the next write. */
 void replica_store_resized(struct replica *self, const struct mvcc_space *space);
-/* The log has no room for another segment, or has room again. As with a full store, this member
- * then leaves leading and writing to the others. If the members with room are no quorum, an alarm
- * makes all members refuse requests that need room, and the rest of the log is kept for raft's own
+/* The log has no space for another segment, or has space again. As with a full store, this member
+ * then leaves leading and writing to the others. If the members with space are no quorum, an alarm
+ * makes all members refuse requests that need space, and the rest of the log is kept for raft's own
  * records. */
 void replica_log_full(struct replica *self, bool full, uint64_t now_ms);
 

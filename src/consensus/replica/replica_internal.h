@@ -116,7 +116,7 @@ struct replica {
     struct rollback rollback;
     struct peer_health peers;
     struct disk_health disk;
-    struct judge judge;
+    struct tracker tracker;
     struct campaign campaign;
     struct links links;
     struct handover handover;

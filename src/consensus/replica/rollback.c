@@ -90,7 +90,8 @@ bool rollback_compare_ends(struct replica *self, uint64_t id, const struct histo
     if (end.term != term || end.index <= raft_last_index(self->raft) || BUG(rollback_leads_on))
         return false;
     if (raft_role(self->raft) == RAFT_LEADER) {
-        judge_say(&self->judge, "was rolled back, and steps down: %" PRIx64 " has newer data", id);
+        tracker_say(&self->tracker, "was rolled back, and steps down: %" PRIx64 " has newer data",
+                    id);
         raft_step_down(self->raft);
         self->history.wants_probe = true;
         rollback->resigned_term = term;

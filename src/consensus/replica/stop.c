@@ -29,13 +29,13 @@ void stop_run(struct replica *self)
 {
     if (!self->stop.resigned || self->effects.stopped)
         return;
-    uint64_t heir = self->leading ? judge_heir(&self->judge) : RAFT_NONE;
+    uint64_t heir = self->leading ? tracker_heir(&self->tracker) : RAFT_NONE;
     bool moving = heir != RAFT_NONE || (self->stop.led && self->leader == RAFT_NONE);
     if (!self->stopping || (moving && self->now_ms < stop_limit_ms(self))) {
         /* Choose again if the chosen member has gone. It may have been stopped just before. */
         if (heir != RAFT_NONE &&
-            !judge_connected_since(&self->judge, raft_transferee(self->raft), self->now_ms))
-            judge_hand_over(&self->judge, HANDOVER_STOP, heir);
+            !tracker_connected_since(&self->tracker, raft_transferee(self->raft), self->now_ms))
+            tracker_hand_over(&self->tracker, HANDOVER_STOP, heir);
         return;
     }
     /* Linger, to forward proposals that others sent before they heard of the new leader. */

@@ -21,8 +21,8 @@ unsigned troubles_own(const struct replica *self)
     bool is_damaged = self->renewal.files != FILES_SOUND;
     bool repairs = self->settings.auto_repair && !BUG(damaged_leader_stays);
     return by_alarms(self, self->member_id) | when(disk_is_full(self), TROUBLE_DISK_FULL) |
-           when(self->judge.log.is_stalled, TROUBLE_LOG_STALLED) |
-           when(self->judge.log.is_slow, TROUBLE_LOG_SLOW) |
+           when(self->tracker.log.is_stalled, TROUBLE_LOG_STALLED) |
+           when(self->tracker.log.is_slow, TROUBLE_LOG_SLOW) |
            when(self->disk.store_stalled, TROUBLE_STORE_STALLED) |
            when(disk_store_hangs(self), TROUBLE_STORE_HUNG) |
            when(self->disk.unreadable, TROUBLE_UNREADABLE) | when(is_damaged, TROUBLE_DAMAGED) |
@@ -50,11 +50,11 @@ void replica_health(const struct replica *self, struct health_cluster *ret_clust
         ret_cluster->members[i] = (struct health_member){
             .id = member->id,
             .troubles = is_own ? troubles_own(self)
-                               : judge_troubles_of_peer(&self->judge, member->id) |
+                               : tracker_troubles_of_peer(&self->tracker, member->id) |
                                      by_alarms(self, member->id),
             .is_voter = !member->learner,
             .has_started = member->name[0] != '\0',
-            .is_settled = is_own || judge_connected_since(&self->judge, member->id, settled_ms),
+            .is_settled = is_own || tracker_connected_since(&self->tracker, member->id, settled_ms),
         };
     }
 }

@@ -1,4 +1,4 @@
-/* Tells health/judge.h of this member's state and of its probes. Nothing is decided here.
+/* Tells health/tracker.h of this member's state and of its probes. Nothing is decided here.
  * Private to this folder. */
 #pragma once
 

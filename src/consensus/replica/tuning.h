@@ -28,9 +28,9 @@ enum {
     FULL_GRACE_ELECTIONS = 2, /* for which a full follower waits for its writes */
     PIN_CHECK_MS = 1000,
     WAIT_APPLIED_MS = 1000,
-    ASK_RETRY_MS = 50,      /* between forwards to the leader */
-    ASKS_JUDGED_A_MS = 256, /* of those that go on waiting */
-    HEALTH_MS = 5000,       /* connected for so long counts as healthy */
+    ASK_RETRY_MS = 50,       /* between forwards to the leader */
+    ASKS_CHECKED_A_MS = 256, /* of those that go on waiting */
+    HEALTH_MS = 5000,        /* connected for so long counts as healthy */
     LEARNER_READY_PERCENT = 90,
     TRIAL_MS = 5000, /* of a learner, before it asks for its promotion */
     LEASE_REVOKE_RETRY_MS = 3000,

@@ -17,7 +17,7 @@ struct tree_node;
 /* What this member knows of the versions that the members run. */
 struct replica_versions {
     uint64_t unreached_id;         /* a member that is not connected; 0: all are */
-    struct cluster_version lowest; /* major 0: some member has not told its version afresh */
+    struct cluster_version lowest; /* major 0: some member has not reported its version afresh */
 };
 
 struct replica_view {
@@ -67,7 +67,7 @@ struct replica_view {
     bool is_member;    /* it is in the applied membership: until then it catches up */
     bool is_removed;   /* this member has applied its own removal */
     bool is_published; /* its name and client URLs are in the applied membership */
-    bool disk_stalled; /* one of the next two, although the disk has room */
+    bool disk_stalled; /* one of the next two, although the disk has space */
     bool store_stalled;
     bool log_stalled; /* it has not answered for an election timeout or more */
     bool disk_full;

@@ -144,7 +144,7 @@ void wal_log_settle(struct wal_log *self, struct wal_log_reply *reply)
         log_scrub_settle(self);
     } else {
         self->full = reply->kind == WAL_LOG_FULL;
-        atomic_store(reply->kind == WAL_LOG_FULL ? &self->full_out : &self->room_out, false);
+        atomic_store(reply->kind == WAL_LOG_FULL ? &self->full_out : &self->space_out, false);
     }
 }
 
@@ -189,22 +189,22 @@ static void inbox_take(struct wal_log *self)
     }
 }
 
-/* Tells the core once that the disk is full, and once that it has room again. */
+/* Tells the core once that the disk is full, and once that it has space again. */
 static void full_say(struct wal_log *self, bool full)
 {
     /* If the core still has the previous reply of this kind, try again later. */
-    if (full == self->full_said || atomic_exchange(full ? &self->full_out : &self->room_out, true))
+    if (full == self->full_said || atomic_exchange(full ? &self->full_out : &self->space_out, true))
         return;
     self->full_said = full;
-    struct wal_log_reply *reply = full ? &self->full_reply : &self->room_reply;
-    reply->kind = full ? WAL_LOG_FULL : WAL_LOG_ROOM;
+    struct wal_log_reply *reply = full ? &self->full_reply : &self->space_reply;
+    reply->kind = full ? WAL_LOG_FULL : WAL_LOG_SPACE;
     mailbox_post(self->config.completions, &reply->node);
 }
 
 static void spare_look_after(struct wal_log *self)
 {
     int state = atomic_load(&self->spare_state);
-    if (state == LOG_SPARE_NO_ROOM) {
+    if (state == LOG_SPARE_NO_SPACE) {
         full_say(self, true);
         if (log_now_ns(self) < self->retry_at_ns)
             return;
@@ -216,9 +216,9 @@ static void spare_look_after(struct wal_log *self)
     log_files_spare_want(self);
 }
 
-/* Room for the first waiting batch: in this segment or, once that is synced, in the next. The core
+/* Space for the first waiting batch: in this segment or, once that is synced, in the next. The core
  * learns of a segment from its batches, so one that has none yet grows instead of being closed. */
-static bool room_make(struct wal_log *self, uint64_t bytes)
+static bool space_make(struct wal_log *self, uint64_t bytes)
 {
     bool is_dropped =
         self->held[self->held_count - 1].name.sequence < atomic_load(&self->drop_below);
@@ -237,8 +237,8 @@ static bool room_make(struct wal_log *self, uint64_t bytes)
         full_say(self, true);
         return log_files_fit(self, bytes);
     }
-    int no_room = LOG_SPARE_NO_ROOM; /* the disk has room again */
-    (void)atomic_compare_exchange_strong(&self->spare_state, &no_room, LOG_SPARE_NONE);
+    int no_space = LOG_SPARE_NO_SPACE; /* the disk has space again */
+    (void)atomic_compare_exchange_strong(&self->spare_state, &no_space, LOG_SPARE_NONE);
     full_say(self, false);
     return true;
 }
@@ -300,7 +300,7 @@ static bool pieces_write(struct wal_log *self, const struct wal_plan_point *befo
     }
     if (!err_ok(e))
         log_fatal_open(self, "write", e);
-    if (was_full && atomic_load(&self->spare_state) != LOG_SPARE_NO_ROOM)
+    if (was_full && atomic_load(&self->spare_state) != LOG_SPARE_NO_SPACE)
         full_say(self, false);
     metric_observe_ns(&write_seconds, log_now_ns(self) - from_ns);
     metric_add(&write_bytes, (int64_t)bytes);
@@ -340,7 +340,7 @@ bool wal_log_begin(struct wal_log *self)
     if (!self->waiting)
         return false;
     uint64_t bytes = batch_bytes_most(batch_of(self->waiting));
-    if (!room_make(self, bytes))
+    if (!space_make(self, bytes))
         return false;
     const struct wal_plan_point before = wal_plan_here(&self->plan);
     uint64_t last_index = self->last_index;
@@ -448,7 +448,7 @@ static bool thread_wait(struct wal_log *self, uint64_t wait_ms)
 /* Writes the held-back state. The core no longer submits, so this thread may touch it. */
 static void late_write(struct wal_log *self)
 {
-    if (!self->has_late || self->waiting || !room_make(self, BATCH_EXTRA_BYTES))
+    if (!self->has_late || self->waiting || !space_make(self, BATCH_EXTRA_BYTES))
         return;
     const struct wal_plan_point before = wal_plan_here(&self->plan);
     wal_plan_mark(&self->plan);
@@ -465,14 +465,14 @@ static void *thread_main(void *ctx)
             continue;
         }
         if (self->stop_ordered)
-            break; /* batches that wait for room are given up */
-        bool wants_room = self->waiting || self->full_said;
-        uint64_t wait_ms = wants_room          ? RETRY_MS
+            break; /* batches that wait for space are given up */
+        bool wants_space = self->waiting || self->full_said;
+        uint64_t wait_ms = wants_space         ? RETRY_MS
                            : self->plan.marked ? FOR_EVER_MS
                                                : self->config.idle_mark_ms;
-        /* A full member gets no entries, so only a new try of a failed mark can find room. */
+        /* A full member gets no entries, so only a new try of a failed mark can find space. */
         bool mark_failed = self->write_full && !self->waiting;
-        if (!thread_wait(self, wait_ms) && (!wants_room || mark_failed))
+        if (!thread_wait(self, wait_ms) && (!wants_space || mark_failed))
             wal_log_mark(self);
     }
     late_write(self);
@@ -510,7 +510,7 @@ void wal_log_write_now(struct wal_log *self, struct wal_log_batch *batch,
     while (!done) {
         if (wal_log_begin(self))
             wal_log_finish(self);
-        else if (self->waiting) /* nobody would make room while the caller waits */
+        else if (self->waiting) /* nobody would make space while the caller waits */
             log_fatal_open(self, "write", ERR_DISK_FULL);
         struct mailbox_node *next;
         for (struct mailbox_node *node = mailbox_take(completions); node; node = next) {

@@ -23,7 +23,8 @@
  * Failure. A failed write, a short write or a failed sync ends the process through `fatal`, because
  * the log's contents are unknown until the device is read again. A full disk is only an event
  * (WAL_LOG_FULL): the rest of the open segment remains for raft's own records. If that is used
- * up too, or the filesystem needs new room to overwrite a block, batches wait until there is room.
+ * up too, or the filesystem needs new space to overwrite a block, batches wait until there is
+ * space.
  *
  * The simulator calls wal_log_begin and wal_log_finish itself, with its own files and time
  * between them, instead of starting the thread.
@@ -41,8 +42,8 @@ struct wal_log;
 
 enum wal_log_reply_kind {
     WAL_LOG_DONE,     /* the reply is the head of a batch */
-    WAL_LOG_FULL,     /* no spare segment could be made; comes once until WAL_LOG_ROOM */
-    WAL_LOG_ROOM,     /* the disk has room again */
+    WAL_LOG_FULL,     /* no spare segment could be made; comes once until WAL_LOG_SPACE */
+    WAL_LOG_SPACE,    /* the disk has space again */
     WAL_LOG_SCRUBBED, /* answers wal_log_scrub */
 };
 
@@ -79,7 +80,7 @@ struct wal_log_batch {
     uint64_t submitted_ns;
 };
 
-/* Room for entries_max entries. Never fails: the core's credits bound it. */
+/* Space for entries_max entries. Never fails: the core's credits bound it. */
 struct wal_log_batch *wal_log_batch_new(size_t entries_max);
 /* Adds an entry and takes a reference to its blob. Core. */
 void wal_log_batch_add(struct wal_log_batch *self, const struct raft_entry *entry);
@@ -165,7 +166,7 @@ void wal_log_submit(struct wal_log *self, struct wal_log_batch *batch);
 /* Core: call first for each reply taken from the completions. Makes the batch's entries readable.
  * If the batch holds a snapshot that the log did not contain, that snapshot replaces the log. */
 void wal_log_settle(struct wal_log *self, struct wal_log_reply *reply);
-/* Core: whether batches may wait for room: between WAL_LOG_FULL and WAL_LOG_ROOM. */
+/* Core: whether batches may wait for space: between WAL_LOG_FULL and WAL_LOG_SPACE. */
 bool wal_log_is_full(const struct wal_log *self);
 
 /* Old entries by place, from mapped segments; each read is verified against checksum, index and
@@ -173,8 +174,8 @@ bool wal_log_is_full(const struct wal_log *self);
  * with one reference each. Core.
  * entries fails: ERR_COMPACTED_LOG; ERR_CORRUPT (wal_log_read_fault says where);
  * ERR_LIMIT, ERR_IO the segment cannot be mapped. */
-err wal_log_entries(struct wal_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
-                    struct raft_entry *ret_entries, size_t *ret_count);
+err wal_log_entries(struct wal_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes,
+                    size_t capacity, struct raft_entry *ret_entries, size_t *ret_count);
 /* Whether such a read would find its pages in memory. If not, a worker brings them in. Core. */
 bool wal_log_prefetch(struct wal_log *self, uint64_t lo, uint64_t max_bytes);
 err wal_log_term(const struct wal_log *self, uint64_t index, uint64_t *ret_term);

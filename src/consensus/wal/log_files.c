@@ -131,22 +131,22 @@ static err spare_zero(struct wal_log *self, int file)
     struct io_stat stat;
     TRY(io_lock(fs, file));
     TRY(io_stat(fs, file, &stat));
-    if (stat.size_bytes > self->room_bytes)
-        TRY(io_truncate(fs, file, self->room_bytes));
-    err e = io_allocate(fs, file, IO_ALLOCATE_GROW, 0, self->room_bytes);
+    if (stat.size_bytes > self->space_bytes)
+        TRY(io_truncate(fs, file, self->space_bytes));
+    err e = io_allocate(fs, file, IO_ALLOCATE_GROW, 0, self->space_bytes);
     if (!err_ok(e) && !err_is(e, ERR_UNSUPPORTED))
         return e;
     if (BUG(log_spare_not_zeroed))
         return io_sync(fs, file);
     self->spare_zeroed_to = 0;
-    e = io_bulk_mark_zeros(fs, file, self->room_bytes);
+    e = io_bulk_mark_zeros(fs, file, self->space_bytes);
     if (!err_ok(e) && !err_is(e, ERR_UNSUPPORTED))
         return e;
     /* GlusterFS reports success, and keeps the bytes. */
-    if (err_ok(e) && reads_as_zeros(fs, file, MIN(stat.size_bytes, self->room_bytes)))
+    if (err_ok(e) && reads_as_zeros(fs, file, MIN(stat.size_bytes, self->space_bytes)))
         return OK;
-    self->spare_zeroed_to = self->room_bytes;
-    TRY(log_files_zero(fs, file, 0, self->room_bytes));
+    self->spare_zeroed_to = self->space_bytes;
+    TRY(log_files_zero(fs, file, 0, self->space_bytes));
     return io_sync(fs, file);
 }
 
@@ -176,7 +176,7 @@ static void spare_work(struct io_job *job)
         self->spare_file = file;
         atomic_store(&self->spare_state, LOG_SPARE_READY);
     } else if (err_is(e, ERR_DISK_FULL) || err_lacks_descriptor(e)) {
-        atomic_store(&self->spare_state, LOG_SPARE_NO_ROOM);
+        atomic_store(&self->spare_state, LOG_SPARE_NO_SPACE);
     } else {
         log_fatal(self, "making a spare segment", LOG_SPARE_NAME, e);
     }
@@ -186,9 +186,9 @@ static void spare_work(struct io_job *job)
 void log_files_spare_want(struct wal_log *self)
 {
     int none = LOG_SPARE_NONE;
-    /* A full member gets no entries. It learns from a new spare that the disk has room again. */
-    bool seeks_room = self->full_said && !self->write_full;
-    if ((self->plan.offset < self->config.segment_bytes / 4 && !seeks_room) ||
+    /* A full member gets no entries. It learns from a new spare that the disk has space again. */
+    bool seeks_space = self->full_said && !self->write_full;
+    if ((self->plan.offset < self->config.segment_bytes / 4 && !seeks_space) ||
         !atomic_compare_exchange_strong(&self->spare_state, &none, LOG_SPARE_MAKING))
         return;
     log_job_begin(self);
@@ -209,7 +209,7 @@ void log_files_after_sync(struct wal_log *self)
     if (atomic_load(&self->spare_state) != LOG_SPARE_READY || writes_are_large(self))
         return;
     uint64_t from = self->spare_zeroed_to;
-    uint64_t to = MIN(from + self->config.segment_bytes / SPARE_PIECES, self->room_bytes);
+    uint64_t to = MIN(from + self->config.segment_bytes / SPARE_PIECES, self->space_bytes);
     if (from == to || self->plan.offset < self->config.segment_bytes / 4 + from * 2 / 3)
         return;
     self->spare_zeroed_to = to;
@@ -222,7 +222,7 @@ void log_files_after_sync(struct wal_log *self)
 void log_files_measure_disk(struct wal_log *self)
 {
     uint64_t bytes = 0;
-    (void)io_free_room(self->config.fs, self->dir, &bytes);
+    (void)io_free_space(self->config.fs, self->dir, &bytes);
     atomic_store(&self->free_bytes, bytes);
 }
 
@@ -264,9 +264,9 @@ static err fresh_file(struct wal_log *self, char ret_name[WAL_NAME_BYTES], int *
                 &file));
     err e = io_lock(fs, file);
     if (err_ok(e)) {
-        e = io_allocate(fs, file, IO_ALLOCATE_GROW, 0, self->room_bytes);
+        e = io_allocate(fs, file, IO_ALLOCATE_GROW, 0, self->space_bytes);
         if (err_is(e, ERR_UNSUPPORTED))
-            e = io_truncate(fs, file, self->room_bytes);
+            e = io_truncate(fs, file, self->space_bytes);
     }
     if (!err_ok(e)) {
         io_close(fs, file);
@@ -300,7 +300,7 @@ static err head_write(struct wal_log *self, const char *from, const char *to, ui
     io_close(fs, file);
     (void)io_unlink(fs, self->dir, from); /* else it is zeroed anew before it is used */
     int taken = LOG_SPARE_TAKEN;
-    (void)atomic_compare_exchange_strong(&self->spare_state, &taken, LOG_SPARE_NO_ROOM);
+    (void)atomic_compare_exchange_strong(&self->spare_state, &taken, LOG_SPARE_NO_SPACE);
     return e;
 }
 
@@ -332,7 +332,7 @@ err log_files_cut(struct wal_log *self)
     int taken = LOG_SPARE_TAKEN;
     (void)atomic_compare_exchange_strong(&self->spare_state, &taken, LOG_SPARE_NONE);
     log_held_add(self, name, file);
-    self->file_bytes = self->room_bytes;
+    self->file_bytes = self->space_bytes;
     self->awaits_first_batch = true;
     log_files_measure_disk(self);
     /* The old file ends where its records do, as etcd leaves it. The zeros it loses mean nothing,
@@ -360,7 +360,7 @@ static err segment_drop(struct wal_log *self, struct log_held *held, const char 
 }
 
 /* Removes a segment. If there is no spare it becomes the spare, because its blocks are already
- * allocated. Otherwise it is unlinked but stays open, so that its room can be given back in
+ * allocated. Otherwise it is unlinked but stays open, so that its space can be given back in
  * pieces. A closed segment is one piece: without its sync, a write could wait for the filesystem to
  * free gigabytes. */
 static err segment_end(struct wal_log *self, struct log_held *held)

@@ -37,7 +37,7 @@ enum log_spare_state {
     LOG_SPARE_MAKING,
     LOG_SPARE_READY,
     LOG_SPARE_TAKEN,
-    LOG_SPARE_NO_ROOM
+    LOG_SPARE_NO_SPACE
 };
 
 /* A segment as the log's thread holds it. The file stays open to keep its lock. */
@@ -105,7 +105,7 @@ struct wal_log {
     struct wal_log_config config;
     char *dir_path;
     int dir;
-    uint64_t room_bytes;      /* size of a fresh segment's file */
+    uint64_t space_bytes;     /* size of a fresh segment's file */
     struct wal_replay replay; /* metadata lives here */
     struct buf head_metadata; /* as the last segment's head has it, before all is read */
 
@@ -125,11 +125,11 @@ struct wal_log {
     bool snapshot_flies; /* `flying` holds a snapshot record */
     uint64_t write_ns;   /* when its writing began */
     bool stop_ordered;
-    bool write_full; /* the last write found no room, though its file was allocated */
+    bool write_full; /* the last write found no space, though its file was allocated */
     bool full_said;
     uint64_t retry_at_ns;
-    struct wal_log_reply full_reply, room_reply;
-    atomic_bool full_out, room_out; /* posted and not yet settled */
+    struct wal_log_reply full_reply, space_reply;
+    atomic_bool full_out, space_out; /* posted and not yet settled */
 
     /* log <-> worker */
     _Atomic int spare_state;

@@ -15,7 +15,7 @@ static uint64_t segment_bytes_of(const struct wal_log_config *config)
     return config->segment_bytes ? config->segment_bytes : WAL_SEGMENT_BYTES;
 }
 
-static uint64_t room_bytes_of(const struct wal_log_config *config)
+static uint64_t space_bytes_of(const struct wal_log_config *config)
 {
     uint64_t segment_bytes = segment_bytes_of(config);
     return (segment_bytes + LOG_SLACK_BYTES(segment_bytes) + 4095) & ~(uint64_t)4095;
@@ -92,9 +92,9 @@ static err bootstrap_write(const struct wal_log_config *config, int dir, struct 
     size_t count = 0;
     struct iovec *pieces = wal_plan_pieces(plan, &count);
     /* Only allocated, not written with zeros: a new member starts within milliseconds. */
-    err e = io_allocate(fs, file, IO_ALLOCATE_GROW, 0, room_bytes_of(config));
+    err e = io_allocate(fs, file, IO_ALLOCATE_GROW, 0, space_bytes_of(config));
     if (err_is(e, ERR_UNSUPPORTED))
-        e = io_truncate(fs, file, room_bytes_of(config));
+        e = io_truncate(fs, file, space_bytes_of(config));
     if (err_ok(e))
         e = io_write(fs, file, pieces, count, 0);
     if (err_ok(e))
@@ -386,7 +386,7 @@ static struct wal_log *log_new(const struct wal_log_config *config)
     CHECK(self->dir_path);
     self->config.dir = self->dir_path;
     self->dir = -1;
-    self->room_bytes = room_bytes_of(config);
+    self->space_bytes = space_bytes_of(config);
     self->waiting_end = &self->waiting;
     wal_replay_init(&self->replay);
     buf_init(&self->head_metadata, HEAD_BYTES);
@@ -497,7 +497,7 @@ static err cut_keep(struct wal_log *self, const struct log_held *last)
     return io_sync_dir(fs, self->dir);
 }
 
-/* The last segment's file as appending wants it: zeros to the end of its room, all synced. */
+/* The last segment's file as appending wants it: zeros to the end of its space, all synced. */
 static err tail_prepare(struct wal_log *self)
 {
     const struct io_fs *fs = self->config.fs;
@@ -507,12 +507,12 @@ static err tail_prepare(struct wal_log *self)
         TRY(cut_keep(self, last));
         TRY(log_files_zero(fs, last->file, tail->offset, tail->offset + tail->cut_bytes));
     }
-    if (self->file_bytes < self->room_bytes) {
-        err e = io_allocate(fs, last->file, IO_ALLOCATE_GROW, 0, self->room_bytes);
+    if (self->file_bytes < self->space_bytes) {
+        err e = io_allocate(fs, last->file, IO_ALLOCATE_GROW, 0, self->space_bytes);
         if (err_is(e, ERR_UNSUPPORTED))
-            e = io_truncate(fs, last->file, self->room_bytes);
+            e = io_truncate(fs, last->file, self->space_bytes);
         TRY(e);
-        self->file_bytes = self->room_bytes;
+        self->file_bytes = self->space_bytes;
     }
     return io_sync(fs, last->file);
 }

@@ -164,13 +164,13 @@ static err entry_read(struct wal_log *self, uint64_t index, struct raft_entry *r
     return OK;
 }
 
-err wal_log_entries(struct wal_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
-                    struct raft_entry *ret_entries, size_t *ret_count)
+err wal_log_entries(struct wal_log *self, uint64_t lo, uint64_t hi, uint64_t max_bytes,
+                    size_t capacity, struct raft_entry *ret_entries, size_t *ret_count)
 {
-    CHECK(lo < hi && hi <= wal_log_last_index(self) + 1 && room > 0);
+    CHECK(lo < hi && hi <= wal_log_last_index(self) + 1 && capacity > 0);
     size_t count = 0;
     uint64_t bytes = 0;
-    for (uint64_t index = lo; index < hi && count < room; index++) {
+    for (uint64_t index = lo; index < hi && count < capacity; index++) {
         struct raft_entry entry;
         err e = entry_read(self, index, &entry);
         if (!err_ok(e)) {

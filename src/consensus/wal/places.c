@@ -46,7 +46,7 @@ static void truncate_from(struct wal_places *self, uint64_t index)
         self->run_count--;
 }
 
-static void make_room(struct wal_places *self)
+static void make_space(struct wal_places *self)
 {
     if (self->start + self->count < self->cap)
         return;
@@ -66,7 +66,7 @@ err wal_places_put(struct wal_places *self, uint64_t index, uint64_t term, struc
         return ERR_CORRUPT;
     if (index <= last)
         truncate_from(self, index);
-    make_room(self);
+    make_space(self);
     self->places[self->start + self->count++] = place;
     if (self->run_count && self->runs[self->run_count - 1].term == term)
         return OK;

@@ -366,7 +366,7 @@ static void fault_fill(struct wal_replay *self, const struct segment *segment, c
 }
 
 /* The last segment ends at `offset`, with bad bytes there (wrong) or with whatever follows. */
-static err tail_judge(struct wal_replay *self, const struct segment *segment, const char *wrong,
+static err tail_check(struct wal_replay *self, const struct segment *segment, const char *wrong,
                       struct wal_tail *ret_tail)
 {
     uint64_t used = used_bytes(segment->bytes, segment->offset);
@@ -410,7 +410,7 @@ err wal_replay_segment(struct wal_replay *self, struct wal_name name, struct byt
     if (is_last) {
         if (!wrong && segment.records < 2)
             wrong = "the segment has no head";
-        TRY(tail_judge(self, &segment, wrong, ret_tail));
+        TRY(tail_check(self, &segment, wrong, ret_tail));
     }
     self->started = true;
     self->next_sequence = name.sequence + 1;

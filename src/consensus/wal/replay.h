@@ -1,6 +1,6 @@
 /* Reads a log back: segment after segment, bytes in, state out. The bytes are hostile.
  *
- * How a segment's bytes are judged (x: the first frame that cannot be read or whose crc is wrong):
+ * How a segment's bytes are checked (x: the first frame that cannot be read or whose crc is wrong):
  *     not the last segment                           corrupt: it was closed after a sync
  *     last, a good mark behind x                     corrupt: what is marked was durable
  *     last, none, marks were seen before             torn: the log ends at x

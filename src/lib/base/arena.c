@@ -107,8 +107,8 @@ static uint8_t *arena_take(struct arena *self, size_t n, size_t align)
 {
     self->used_bytes += n;
     size_t pad = -(uintptr_t)self->at & (align - 1);
-    size_t room = (size_t)(self->end - self->at);
-    if (ADDRESS_SANITIZED || !self->at || room < pad || room - pad < n)
+    size_t capacity = (size_t)(self->end - self->at);
+    if (ADDRESS_SANITIZED || !self->at || capacity < pad || capacity - pad < n)
         return arena_alloc_slow(self, n);
     uint8_t *p = self->at + pad;
     self->at = p + n;

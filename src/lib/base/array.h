@@ -12,7 +12,7 @@
 /* A pointer does not compile. */
 #define COUNT(array) ((unsigned)_Countof(array))
 
-/* Room for one more behind `count` items; never fails. What is there may move. */
+/* Space for one more behind `count` items; never fails. What is there may move. */
 static inline void *array_grow(void *items, size_t count, size_t *cap, size_t item_bytes)
 {
     if (count < *cap)

@@ -15,10 +15,10 @@ struct buf {
 
 void buf_init(struct buf *self, size_t limit);
 void buf_done(struct buf *self);
-/* Room for n more bytes at data + len. Fails: ERR_LIMIT. */
+/* Space for n more bytes at data + len. Fails: ERR_LIMIT. */
 err buf_reserve(struct buf *self, size_t n);
 err buf_append(struct buf *self, struct bytes what);
-/* A NUL follows the text; it is not counted in len, its room is against the limit. */
+/* A NUL follows the text; it is not counted in len, its space is against the limit. */
 err buf_printf(struct buf *self, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Forgets the first n bytes, moves the rest down. */
 void buf_consume(struct buf *self, size_t n);

@@ -83,7 +83,8 @@ X(restored_log_from_one, "the members' entries that etcd's restore writes pass f
 X(log_not_synced, "the write-ahead log is written and not synced")
 X(log_torn_accepted, "a record whose checksum is wrong is replayed")
 X(log_tail_left, "what a torn write has left stays behind the log's end")
-X(lost_write_untold, "that written bytes are lost is told by a wait between two syncs, and ignored")
+X(lost_write_unreported,
+  "that written bytes are lost is told by a wait between two syncs, and ignored")
 X(failed_sync_ignored, "a sync of the log that failed counts as done")
 X(log_mark_unsynced, "a mark vouches for records that were not yet synced")
 X(log_segment_name_unsynced, "the name of a new segment is not made durable")

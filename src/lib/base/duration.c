@@ -19,9 +19,9 @@ static const struct {
              {"ms", MS}, {"s", S},   {"m", M},          {"h", H}};
 
 /* `value` in units of `unit`, with what is left as a decimal fraction without trailing zeros. */
-static size_t put_fraction(char *out, size_t room, uint64_t ns, uint64_t unit, const char *name)
+static size_t put_fraction(char *out, size_t capacity, uint64_t ns, uint64_t unit, const char *name)
 {
-    int n = snprintf(out, room, "%llu", (unsigned long long)(ns / unit));
+    int n = snprintf(out, capacity, "%llu", (unsigned long long)(ns / unit));
     uint64_t rest = ns % unit;
     if (rest)
         out[n++] = '.';
@@ -30,7 +30,7 @@ static size_t put_fraction(char *out, size_t room, uint64_t ns, uint64_t unit, c
         out[n++] = (char)('0' + rest / unit);
         rest %= unit;
     }
-    n += snprintf(out + n, room - (size_t)n, "%s", name);
+    n += snprintf(out + n, capacity - (size_t)n, "%s", name);
     return (size_t)n;
 }
 

@@ -1,7 +1,7 @@
 /* The program's log: JSON lines as etcd writes them (level, ts, [logger], caller, msg, fields),
  * or console form. The core and the folders below it never log; they return errors and events.
  * Lines go into a bounded ring and a thread of their own writes them: a blocked reader of the
- * log never blocks the server, the lines that find no room are counted and the count is logged.
+ * log never blocks the server, the lines that find no space are counted and the count is logged.
  * Thread: any. */
 #pragma once
 

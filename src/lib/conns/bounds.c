@@ -74,20 +74,20 @@
 /* No bound shrinks below the headers and windows of a few calls. */
 #define BOUND_BYTES_MIN ((size_t)512 << 10)
 
-/* One of `parts` equal parts of a bound, if ALL_BYTES_FULL shrinks to room_bytes. */
-static size_t part_of(size_t full_bytes, uint64_t room_bytes, unsigned parts)
+/* One of `parts` equal parts of a bound, if ALL_BYTES_FULL shrinks to space_bytes. */
+static size_t part_of(size_t full_bytes, uint64_t space_bytes, unsigned parts)
 {
-    size_t bytes = (size_t)(full_bytes * room_bytes / ALL_BYTES_FULL / parts);
+    size_t bytes = (size_t)(full_bytes * space_bytes / ALL_BYTES_FULL / parts);
     return bytes > BOUND_BYTES_MIN ? bytes : BOUND_BYTES_MIN;
 }
 
 /* Without BOUND_BYTES_MIN, which many fronts would multiply. */
-static size_t kept_part_of(size_t full_bytes, uint64_t room_bytes, unsigned front_count)
+static size_t kept_part_of(size_t full_bytes, uint64_t space_bytes, unsigned front_count)
 {
-    return MIN(FRONTS_FEW * full_bytes * room_bytes / ALL_BYTES_FULL / front_count, full_bytes);
+    return MIN(FRONTS_FEW * full_bytes * space_bytes / ALL_BYTES_FULL / front_count, full_bytes);
 }
 
-static uint64_t room_in(uint64_t memory_bytes)
+static uint64_t space_in(uint64_t memory_bytes)
 {
     return memory_bytes / 2 < ALL_BYTES_FULL ? memory_bytes / 2 : ALL_BYTES_FULL;
 }
@@ -118,7 +118,7 @@ static size_t stalled_part_of(uint64_t memory_bytes, unsigned parts)
 
 size_t bounds_fit(size_t full_bytes, uint64_t memory_bytes)
 {
-    return part_of(full_bytes, room_in(memory_bytes), 1);
+    return part_of(full_bytes, space_in(memory_bytes), 1);
 }
 
 static size_t half_of(size_t full_bytes, uint64_t memory_bytes)
@@ -128,7 +128,7 @@ static size_t half_of(size_t full_bytes, uint64_t memory_bytes)
 
 static size_t waiting_bodies_in(size_t full_bytes, uint64_t memory_bytes)
 {
-    return (size_t)(room_in(memory_bytes) / 4 * 3);
+    return (size_t)(space_in(memory_bytes) / 4 * 3);
 }
 
 static size_t aside_part_of(size_t full_bytes, uint64_t memory_bytes)
@@ -196,8 +196,8 @@ enum share_kind {
     SHARE_REST,
 };
 
-/* Every bound on memory that no other bound includes. A test compares docs/internals/overload.md with
- * this table. */
+/* Every bound on memory that no other bound includes. A test compares docs/internals/overload.md
+ * with this table. */
 static const struct share {
     const char *purpose;
     const char *label; /* in the metrics */
@@ -383,26 +383,26 @@ static void take_shares(struct bounds *self, uint64_t memory_bytes)
 void bounds_init(struct bounds *self, unsigned front_count, uint64_t memory_bytes)
 {
     CHECK(front_count > 0);
-    uint64_t room = room_in(memory_bytes);
+    uint64_t space = space_in(memory_bytes);
     /* These count items, or are parts of a share. */
     *self = (struct bounds){
         .front_count = front_count,
         .common_bytes = common_beside(front_count, memory_bytes),
         .window_bytes = windows_in(0, memory_bytes),
         .sort_bytes = sorts_in(SORT_BYTES_FULL, memory_bytes),
-        .small_requests.max_bytes = part_of(REQUEST_BYTES_FULL, room, 2),
+        .small_requests.max_bytes = part_of(REQUEST_BYTES_FULL, space, 2),
         .request_items.max_bytes = REQUESTS_MAX * BOUND_ITEM_BYTES,
         .request_line.lock = PTHREAD_MUTEX_INITIALIZER,
         .lease_items.max_bytes = LEASE_ASKS_MAX * BOUND_ITEM_BYTES,
         .large.lock = PTHREAD_MUTEX_INITIALIZER,
-        .remembering_walks =
-            (unsigned)(part_of(REMEMBERING_BYTES_FULL, room, front_count) / REMEMBERING_WALK_BYTES),
-        .spare_block_bytes = kept_part_of(SPARE_BLOCK_BYTES_FULL, room, front_count),
-        .spare_request_bytes = kept_part_of(SPARE_REQUEST_BYTES_FULL, room, front_count),
+        .remembering_walks = (unsigned)(part_of(REMEMBERING_BYTES_FULL, space, front_count) /
+                                        REMEMBERING_WALK_BYTES),
+        .spare_block_bytes = kept_part_of(SPARE_BLOCK_BYTES_FULL, space, front_count),
+        .spare_request_bytes = kept_part_of(SPARE_REQUEST_BYTES_FULL, space, front_count),
         .token_cache_bytes =
-            MAX(kept_part_of(TOKEN_CACHE_BYTES_FULL, room, front_count), BOUND_BYTES_MIN),
-        .conn_request_bytes = part_of(CONN_BYTES_FULL, room, 1),
-        .conn_unread_bytes = part_of(CONN_BYTES_FULL, room, 1),
+            MAX(kept_part_of(TOKEN_CACHE_BYTES_FULL, space, front_count), BOUND_BYTES_MIN),
+        .conn_request_bytes = part_of(CONN_BYTES_FULL, space, 1),
+        .conn_unread_bytes = part_of(CONN_BYTES_FULL, space, 1),
         .socket_unsent_bytes = stalled_part_of(memory_bytes, SOCKET_UNSENT_PARTS),
         .crowded_bytes = stalled_part_of(memory_bytes, CROWDED_PARTS),
     };

@@ -29,7 +29,7 @@ static bool fits(const struct large_bound *bound, const struct large_message *me
 }
 
 /* Beyond its first message a connection takes no more than it leaves: whoever comes later finds
- * room. */
+ * space. */
 static bool within_share(const struct large_bound *bound, const struct large_message *message)
 {
     size_t held_bytes = message->conn->large_bytes;
@@ -178,9 +178,9 @@ static void make_way(struct large_message *message)
 {
     struct client_conns *set = message->conn->set;
     struct large_bound *bound = lock(set);
-    bool has_room = !bound->aside.used_bytes ||
-                    bound->aside.used_bytes + message->bytes <= bound->aside.max_bytes;
-    if (!bound->is_paused && has_room && next_waiting(bound)) {
+    bool has_space = !bound->aside.used_bytes ||
+                     bound->aside.used_bytes + message->bytes <= bound->aside.max_bytes;
+    if (!bound->is_paused && has_space && next_waiting(bound)) {
         message->is_aside = true;
         bound->aside.used_bytes += message->bytes;
         bound->granted.used_bytes -= message->bytes;

@@ -6,7 +6,7 @@
 
 /* Connections below it are not looked at: they have that much at hand in passing. */
 #define LARGE_BYTES ((size_t)1 << 20)
-/* How long one may stay above it, where there is no room for all. */
+/* How long one may stay above it, where there is no space for all. */
 #define PATIENCE_MS 10000
 #define LOOK_MS     1000
 

@@ -161,7 +161,7 @@ static err read_part(const uint8_t *from, const uint8_t *to, struct arena *arena
     for (const uint8_t *at = from; at < to; at++)
         if (strchr("+/=\r\n", *at)) /* base64_read accepts these, but RFC 7515 does not */
             return ERR_SYNTAX;
-    uint8_t *data = arena_alloc_bytes(arena, base64_room(text.len));
+    uint8_t *data = arena_alloc_bytes(arena, base64_capacity(text.len));
     size_t len;
     TRY(base64_read(text, data, &len));
     *ret_part = bytes_of(data, len);

@@ -68,7 +68,7 @@ struct worker {
 struct password_pool {
     atomic_uint references; /* the owner and each worker */
     atomic_bool stopping;
-    _Atomic int64_t revision; /* as last told */
+    _Atomic int64_t revision; /* as last reported */
     _Atomic uint64_t written_until_ms;
     sem_t wake; /* of the dispatcher */
     pthread_mutex_t lock;

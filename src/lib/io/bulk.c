@@ -14,7 +14,7 @@ static err range_write(const struct io_fs *fs, const struct io_bulk *self, unsig
                        uint64_t from, uint64_t to)
 {
     err e = to > from ? io_range(fs, self->file, flags, from, to - from) : OK;
-    if (err_ok(e) || BUG(lost_write_untold))
+    if (err_ok(e) || BUG(lost_write_unreported))
         return OK;
     return err_is_system(e) && !err_lacks_descriptor(e) ? e : ERR_IO;
 }
@@ -36,12 +36,12 @@ err io_bulk_write(const struct io_fs *fs, struct io_bulk *self, struct bytes wha
 {
     uint64_t piece_bytes = io_bulk_piece_bytes(fs);
     while (what.len) {
-        uint64_t room = piece_bytes - offset % piece_bytes;
-        size_t n = what.len < room ? what.len : (size_t)room;
+        uint64_t space = piece_bytes - offset % piece_bytes;
+        size_t n = what.len < space ? what.len : (size_t)space;
         TRY(io_write_bytes(fs, self->file, bytes_of(what.data, n), offset));
         offset += n;
         what = bytes_skip(what, n);
-        if (n == room && offset > self->started)
+        if (n == space && offset > self->started)
             TRY(piece_full(fs, self, offset));
     }
     return OK;
@@ -70,11 +70,11 @@ static void adapt(const struct io_fs *fs, struct io_bulk_freeing *self, uint64_t
 bool io_bulk_give_back_some(const struct io_fs *fs, struct io_bulk_freeing *self, int file)
 {
     struct io_stat stat;
-    if (io_stat(fs, file, &stat).code || stat.names || stat.size_bytes <= IO_BULK_ROOM_BYTES)
+    if (io_stat(fs, file, &stat).code || stat.names || stat.size_bytes <= IO_BULK_SPACE_BYTES)
         return false;
     if (err_is(io_lock(fs, file), ERR_LOCKED)) /* a tool reads it (read_only.h) */
         return false;
-    uint64_t piece = IO_BULK_ROOM_BYTES << self->doublings;
+    uint64_t piece = IO_BULK_SPACE_BYTES << self->doublings;
     uint64_t left = stat.size_bytes > piece ? stat.size_bytes - piece : 0;
     uint64_t from_ns = now_ns(fs);
     if (io_truncate(fs, file, left).code || io_sync(fs, file).code)
@@ -95,7 +95,7 @@ err io_bulk_mark_zeros(const struct io_fs *fs, int file, uint64_t bytes)
 {
     struct io_bulk_freeing freeing = {0};
     for (uint64_t at = 0; at < bytes;) {
-        uint64_t piece = MIN(IO_BULK_ROOM_BYTES << freeing.doublings, bytes - at);
+        uint64_t piece = MIN(IO_BULK_SPACE_BYTES << freeing.doublings, bytes - at);
         uint64_t from_ns = now_ns(fs);
         /* Filesystems refuse this in several ways. */
         if (!err_ok(io_allocate(fs, file, IO_ALLOCATE_ZERO, at, piece)))

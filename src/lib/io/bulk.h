@@ -6,7 +6,7 @@
  *
  *     written at full speed, 8 MiB in flight           p99 0.4 ms ─> 60 ms and beyond
  *     the same in pieces of 256 KiB, two in flight     p99 1.4 ms
- *     128 MiB of room given back by one unlink         p99 0.3 ms ─> 18 to 60 ms
+ *     128 MiB of space given back by one unlink         p99 0.3 ms ─> 18 to 60 ms
  *     the same in pieces of 1 MiB, a sync behind each  p99 0.9 ms
  *
  * When a file is unlinked, replaced or truncated, the filesystem frees and discards all of its
@@ -21,7 +21,7 @@
 #include "io/file.h"
 
 #define IO_BULK_PIECE_BYTES ((uint64_t)256 << 10)
-#define IO_BULK_ROOM_BYTES  ((uint64_t)1 << 20)
+#define IO_BULK_SPACE_BYTES ((uint64_t)1 << 20)
 
 /* A file that is written from its begin to its end. `file` is the owner's. */
 struct io_bulk {
@@ -44,7 +44,7 @@ err io_bulk_write(const struct io_fs *fs, struct io_bulk *self, struct bytes wha
 
 /* What the freeing of files has learned about a disk. It begins as zeros. */
 struct io_bulk_freeing {
-    unsigned doublings;  /* of IO_BULK_ROOM_BYTES, for the next piece */
+    unsigned doublings;  /* of IO_BULK_SPACE_BYTES, for the next piece */
     uint64_t fastest_ns; /* since the pieces last had their least size */
 };
 

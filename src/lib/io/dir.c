@@ -79,11 +79,11 @@ err io_dir_move(const struct io_fs *fs, int from_dir, const char *from, int to_d
     return io_rmdir(fs, from_dir, from);
 }
 
-err io_dir_free_room(const struct io_fs *fs, const char *path, uint64_t *ret_bytes)
+err io_dir_free_space(const struct io_fs *fs, const char *path, uint64_t *ret_bytes)
 {
     int dir;
     TRY(io_open(fs, IO_CWD, path, IO_READ | IO_DIRECTORY, 0, &dir));
-    err e = io_free_room(fs, dir, ret_bytes);
+    err e = io_free_space(fs, dir, ret_bytes);
     io_close(fs, dir);
     return e;
 }

@@ -13,4 +13,4 @@ err io_dir_make(const struct io_fs *fs, const char *path);
  * two paths, and another call moves the rest. */
 err io_dir_move(const struct io_fs *fs, int from_dir, const char *from, int to_dir, const char *to);
 /* The free space on the directory's disk. */
-err io_dir_free_room(const struct io_fs *fs, const char *path, uint64_t *ret_bytes);
+err io_dir_free_space(const struct io_fs *fs, const char *path, uint64_t *ret_bytes);

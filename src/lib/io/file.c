@@ -426,7 +426,7 @@ static err real_stat(void *ctx, int file, struct io_stat *ret_stat)
     if (fstat(file, &st))
         return error_of(errno);
     *ret_stat = (struct io_stat){.size_bytes = (uint64_t)st.st_size,
-                                 .room_bytes = (uint64_t)st.st_blocks * 512,
+                                 .space_bytes = (uint64_t)st.st_blocks * 512,
                                  .is_directory = S_ISDIR(st.st_mode),
                                  .names = (uint64_t)st.st_nlink};
     return OK;
@@ -483,7 +483,7 @@ static err real_range(void *ctx, int file, unsigned flags, uint64_t offset, uint
     return OK;
 }
 
-static err real_free_room(void *ctx, int file, uint64_t *ret_bytes)
+static err real_free_space(void *ctx, int file, uint64_t *ret_bytes)
 {
     struct io_disk disk;
     TRY(io_disk_of_file(file, &disk));
@@ -513,7 +513,7 @@ const struct io_fs io_fs_real = {
     .unmap = real_unmap,
     .lock = real_lock,
     .range = real_range,
-    .free_room = real_free_room,
+    .free_space = real_free_space,
     .clock_ns = clock_mono_ns,
 };
 

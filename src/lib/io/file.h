@@ -55,7 +55,7 @@ enum io_range_flag {
 };
 
 enum io_allocate_flag {
-    IO_ALLOCATE_GROW = 0, /* the size grows with the room */
+    IO_ALLOCATE_GROW = 0, /* the size grows with the space */
     IO_ALLOCATE_KEEP_SIZE = 1 << 0,
     IO_ALLOCATE_PUNCH = 1 << 1, /* give the range's blocks back, reads give zeros */
     IO_ALLOCATE_ZERO = 1 << 2,  /* the range reads as zeros, without writing them */
@@ -63,7 +63,7 @@ enum io_allocate_flag {
 
 struct io_stat {
     uint64_t size_bytes;
-    uint64_t room_bytes; /* allocated on the device */
+    uint64_t space_bytes; /* allocated on the device */
     bool is_directory;
     uint64_t names; /* hard links; 0: unlinked */
 };
@@ -118,8 +118,8 @@ struct io_fs {
      * as a failed sync: earlier bytes are lost, and the kernel reports each failed write to a
      * descriptor only once. */
     err (*range)(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len);
-    /* Room that a process without privileges can still fill on this file's filesystem. */
-    err (*free_room)(void *ctx, int file, uint64_t *ret_bytes);
+    /* Space that a process without privileges can still fill on this file's filesystem. */
+    err (*free_space)(void *ctx, int file, uint64_t *ret_bytes);
     /* The clock by which bulk work adapts to the disk. NULL: its pieces keep their size. */
     uint64_t (*clock_ns)(void);
 };
@@ -255,7 +255,7 @@ static inline err io_range(const struct io_fs *fs, int file, unsigned flags, uin
     return fs->range(fs->ctx, file, flags, offset, len);
 }
 
-static inline err io_free_room(const struct io_fs *fs, int file, uint64_t *ret_bytes)
+static inline err io_free_space(const struct io_fs *fs, int file, uint64_t *ret_bytes)
 {
-    return fs->free_room(fs->ctx, file, ret_bytes);
+    return fs->free_space(fs->ctx, file, ret_bytes);
 }

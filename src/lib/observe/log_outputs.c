@@ -38,7 +38,7 @@ static bool says(struct bytes line, const char *msg)
     return memmem(line.data, line.len, msg, strlen(msg)) != NULL;
 }
 
-/* The two warnings come back here as lines. They are not counted themselves: on a disk with room
+/* The two warnings come back here as lines. They are not counted themselves: on a disk with space
  * for only one of them, each would cause the other without end. */
 static void write_rotated(struct bytes line)
 {

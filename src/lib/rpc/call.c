@@ -1,6 +1,6 @@
 /* The server's side of a gRPC call: checks its headers, delivers its messages, sends its answers.
  *
- *   head whole ─ judge ─┬─> refused: trailers-only, the handler never hears of it
+ *   head whole ─ check ─┬─> refused: trailers-only, the handler never hears of it
  *                       ├─> exchange (TLS, not gRPC)
  *                       └─> call_begin ─> messages ─> half-closed ─> … ─> stream closed ─> freed
  *
@@ -321,7 +321,7 @@ void rpc_call_reset(struct rpc_call *self, uint32_t http2_error)
 void call_cancel(struct rpc_call *self, enum rpc_cancel why, uint32_t http2_error)
 {
     if (!self->over) {
-        self->tell_cancelled = self->begun;
+        self->report_cancelled = self->begun;
         self->cancel_why = why;
     }
     end_local(self);
@@ -335,7 +335,7 @@ static void call_refuse_begun(struct rpc_call *self, enum grpc_status status, st
 {
     if (self->over)
         return;
-    self->tell_cancelled = true;
+    self->report_cancelled = true;
     self->cancel_why = RPC_CANCEL_REFUSED;
     finish(self, status, text);
     h2_stream_work(&self->stream);
@@ -410,9 +410,9 @@ size_t rpc_call_message_wire_bytes(const struct rpc_call *self)
 static void deliver_cancellation(struct rpc_call *self)
 {
     const struct rpc_conn *conn = self->conn;
-    if (!self->tell_cancelled)
+    if (!self->report_cancelled)
         return;
-    self->tell_cancelled = false;
+    self->report_cancelled = false;
     if (conn->handler->call_cancelled)
         conn->handler->call_cancelled(conn->ctx, self, self->cancel_why);
 }
@@ -438,7 +438,7 @@ static void refuse_quoted(struct rpc_call *self, const char *http_status, enum g
 }
 
 /* Sets the deadline. False: refused. */
-static bool judge_timeout(struct rpc_call *self)
+static bool check_timeout(struct rpc_call *self)
 {
     if (!self->head[HEAD_TIMEOUT])
         return true;
@@ -461,7 +461,7 @@ static bool judge_timeout(struct rpc_call *self)
 }
 
 /* Checks the headers in the same order as grpc-go. Returns false if the call was refused. */
-static bool judge_head(struct rpc_call *self)
+static bool check_head(struct rpc_call *self)
 {
     struct bytes method = rcbuf_bytes(self->head[HEAD_METHOD]);
     struct bytes type = rcbuf_bytes(self->head[HEAD_CONTENT_TYPE]);
@@ -477,7 +477,7 @@ static bool judge_head(struct rpc_call *self)
                       HEAD_METHOD, "\" which should be POST");
         return false;
     }
-    if (!judge_timeout(self))
+    if (!check_timeout(self))
         return false;
     if (!err_ok(grpc_path_split(path, &self->service, &self->method))) {
         refuse_quoted(self, "200", GRPC_UNIMPLEMENTED, "malformed method name: \"", HEAD_PATH,
@@ -563,9 +563,9 @@ static bool call_begin(struct rpc_call *self, bool *ret_gone)
             become_exchange(self);
         return false;
     }
-    if (!self->judged && !judge_head(self))
+    if (!self->checked && !check_head(self))
         return false;
-    self->judged = true;
+    self->checked = true;
     if (hold(self))
         return false;
     if (!handler->call_begin) {
@@ -607,8 +607,8 @@ void call_free(struct rpc_call *self)
     pool_release(pool, self);
 }
 
-/* Asks the handler once for room for a long message, then opens the window for all of it. */
-static void ask_for_room(struct rpc_call *self)
+/* Asks the handler once for space for a long message, then opens the window for all of it. */
+static void ask_for_space(struct rpc_call *self)
 {
     const struct rpc_handler *handler = self->conn->handler;
     size_t need;
@@ -655,7 +655,7 @@ static void deliver_messages(struct rpc_call *self)
         case INBOX_MORE:
         default:
             if (!h2_stream_expect(stream))
-                ask_for_room(self);
+                ask_for_space(self);
             return;
         }
     }
@@ -664,9 +664,9 @@ static void deliver_messages(struct rpc_call *self)
 static void deliver_half_close(struct rpc_call *self)
 {
     const struct rpc_handler *handler = self->conn->handler;
-    if (self->over || self->half_close_told || self->stream.paused)
+    if (self->over || self->half_close_reported || self->stream.paused)
         return;
-    self->half_close_told = true;
+    self->half_close_reported = true;
     bool torn = inbox_waiting(&self->stream.inbox) > 0;
     if (self->unary && self->got_message)
         return;
@@ -708,8 +708,8 @@ void call_deliver(struct rpc_call *self)
         if (stream->remote_closed)
             deliver_half_close(self);
         deliver_cancellation(self);
-        if (stream->tell_writable && !self->over && handler->call_writable) {
-            stream->tell_writable = false;
+        if (stream->notify_writable && !self->over && handler->call_writable) {
+            stream->notify_writable = false;
             handler->call_writable(conn->ctx, self);
         }
     }

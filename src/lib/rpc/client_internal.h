@@ -23,8 +23,8 @@ struct rpc_client {
     unsigned open_count;
     bool awaits_input; /* a call has begun since last_read_ms */
     bool active, busy;
-    bool ready, told_ready;
-    bool going_away, told_going_away;
+    bool ready, reported_ready;
+    bool going_away, reported_going_away;
     bool goaway_came; /* and the queued calls have not been refused yet */
     bool closing;     /* finished when the output is out */
     bool failed;      /* finished at once */

@@ -148,7 +148,7 @@ void rpc_conn_read(struct rpc_conn *self, struct bytes in, uint64_t now_ms)
             h2_server_read(self->h2, in);
             if (!self->failed) {
                 h2_server_deliver(self->h2);
-                h2_window_judge(&self->h2->link);
+                h2_window_check(&self->h2->link);
             }
         } else {
             h1_server_read(self->h1, in);

@@ -43,7 +43,7 @@ struct rpc_handler {
 
     /* Asked before each call begins. Return false if the client has too many unread answers: its
      * new calls then wait without any event. Asked again as output leaves. */
-    bool (*call_room)(void *ctx);
+    bool (*call_space)(void *ctx);
     /* Headers are there, checked and split. May answer at once. */
     void (*call_begin)(void *ctx, struct rpc_call *call);
     /* One whole message, decompressed and contiguous; valid during the event. */

@@ -112,14 +112,14 @@ struct rpc_call {
     bool head_regular; /* a field that is no pseudo-header has come */
     bool head_malformed;
     bool head_too_long;
-    bool judged;
+    bool checked;
     bool begun; /* the handler knows it */
     bool unary;
     bool got_message; /* of a unary call */
     bool over;        /* finished, reset or cancelled */
-    bool tell_cancelled;
+    bool report_cancelled;
     bool must_not_repeat;
-    bool half_close_told;
+    bool half_close_reported;
     bool response_started;
     bool in_message; /* inside call_message */
 };
@@ -164,10 +164,10 @@ struct http_exchange {
     uint8_t version;     /* 1 or 2 */
     bool begun;          /* the handler knows it */
     bool stream_body;
-    bool has_body;     /* the request's body has yet to arrive, in part or whole */
-    bool request_told; /* http_request or http_body_end was said */
-    bool responding;   /* the response's head is out */
-    bool over;         /* whole answer put, aborted, or the client is gone */
+    bool has_body;         /* the request's body has yet to arrive, in part or whole */
+    bool request_reported; /* http_request or http_body_end was said */
+    bool responding;       /* the response's head is out */
+    bool over;             /* whole answer put, aborted, or the client is gone */
     bool complete;
     unsigned status; /* of the response; 0: it has not begun */
     bool no_body;    /* HEAD, 204, 304: no byte of body goes out */
@@ -176,7 +176,7 @@ struct http_exchange {
     bool http10;
     bool paused;
     bool blocked; /* HTTP/1.1: was not writable */
-    bool tell_writable;
+    bool notify_writable;
 };
 
 struct h2_pings {

@@ -41,5 +41,5 @@ bool h2_server_full(const struct h2_server *self)
     size_t left = all + UNSENT_BYTES_MIN < max ? max - all : UNSENT_BYTES_MIN;
     return self->link.unsent_bytes + self->link.sourced_bytes > left ||
            self->link.unsent_bytes > pool->limits.conn_unsent_bytes_max ||
-           (conn->handler->call_room && !conn->handler->call_room(conn->ctx));
+           (conn->handler->call_space && !conn->handler->call_space(conn->ctx));
 }

@@ -23,11 +23,11 @@ struct rpc_slice;
 #define RPC_LEND_BYTES 512
 size_t rpc_slice_put(struct rpc_slice *self, struct bytes run);
 /* Bytes that still fit; 0: full. */
-size_t rpc_slice_room(const struct rpc_slice *self);
+size_t rpc_slice_capacity(const struct rpc_slice *self);
 
 struct rpc_data_source_ops {
     /* Shows bytes from the shown position on, until the slice is full or the source ends; at least
-     * one byte if there is room. Any error (such as a broken pin) resets the call. If the client
+     * one byte if there is space. Any error (such as a broken pin) resets the call. If the client
      * could mistake what it has received for a whole message, the connection is closed instead.
      * Only ERR_AGAIN is no failure: it ends this write after what has been shown. If that is
      * nothing, the source's owner must ask for the connection's output again later.

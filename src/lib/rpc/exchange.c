@@ -163,7 +163,7 @@ void exchange_begin(struct http_exchange *self)
         conn->handler->http_begin(conn->ctx, self);
 }
 
-static bool has_room_for(const struct http_exchange *self, size_t more_bytes)
+static bool has_space_for(const struct http_exchange *self, size_t more_bytes)
 {
     const struct rpc_pool *pool = self->conn->pool;
     size_t all_bytes = pool->bodies_bytes + pool->bodies_elsewhere_bytes + more_bytes;
@@ -187,7 +187,7 @@ void exchange_body(struct http_exchange *self, struct bytes piece)
         return;
     }
     struct rpc_pool *pool = conn->pool;
-    if (!has_room_for(self, piece.len))
+    if (!has_space_for(self, piece.len))
         exchange_refuse(self, 503);
     else if (self->body.len + piece.len > pool->limits.body_bytes_max ||
              !err_ok(buf_append(&self->body, piece)))
@@ -206,9 +206,9 @@ void exchange_body_end(struct http_exchange *self)
 {
     struct rpc_conn *conn = self->conn;
     self->has_body = false;
-    if (self->over || !self->begun || self->request_told)
+    if (self->over || !self->begun || self->request_reported)
         return;
-    self->request_told = true;
+    self->request_reported = true;
     self->open.delivers = false;
     if (self->stream_body) {
         if (conn->handler->http_body_end)
@@ -265,7 +265,7 @@ static void deliver_pieces(struct http_exchange *self)
         } else {
             inbox->chunk = BYTES_NONE;
         }
-        h2_stream_consumed(&self->stream, piece.len); /* only now the piece takes no room */
+        h2_stream_consumed(&self->stream, piece.len); /* only now the piece takes no space */
     }
 }
 
@@ -294,8 +294,8 @@ void exchange_deliver(struct http_exchange *self)
     else
         inbox_settle(&stream->inbox);
     h2_stream_count_arriving(stream);
-    if (stream->tell_writable && !self->over && conn->handler->http_writable) {
-        stream->tell_writable = false;
+    if (stream->notify_writable && !self->over && conn->handler->http_writable) {
+        stream->notify_writable = false;
         conn->handler->http_writable(conn->ctx, self);
     }
 }

@@ -256,7 +256,7 @@ static void deliver_open_body(struct h1_server *self)
     conn_timer_by(self->conn, h1_server_due_ms(self));
 }
 
-/* Parses until the input ends, a request waits for its answer or for room, or nothing more can be
+/* Parses until the input ends, a request waits for its answer or for space, or nothing more can be
  * read. Returns what is left. */
 static struct bytes parse(struct h1_server *self, struct bytes in)
 {

@@ -27,7 +27,7 @@ struct rpc_client_call {
     unsigned status;
     bool content_ok; /* content-type is gRPC's */
     bool head_whole;
-    bool head_told;
+    bool head_reported;
     bool over; /* the end is known; only `closed` is still to be said */
     bool unprocessed;
     const char *reason; /* text of an end that is our own finding; NULL: the server's */
@@ -330,9 +330,9 @@ static void deliver_messages(struct rpc_client_call *self)
 static void call_deliver(struct rpc_client_call *self)
 {
     struct h2_stream *stream = &self->stream;
-    if (self->head_whole && !self->head_told && !self->over &&
+    if (self->head_whole && !self->head_reported && !self->over &&
         !(self->has_status && stream->remote_closed)) {
-        self->head_told = true;
+        self->head_reported = true;
         if (self->handler->headers)
             self->handler->headers(self->ctx, self);
     }
@@ -340,8 +340,8 @@ static void call_deliver(struct rpc_client_call *self)
         deliver_messages(self);
     else if (self->head_whole)
         stream->discard = true;
-    if (stream->tell_writable && !self->over && self->handler->writable) {
-        stream->tell_writable = false;
+    if (stream->notify_writable && !self->over && self->handler->writable) {
+        stream->notify_writable = false;
         self->handler->writable(self->ctx, self);
     }
     /* The end waits until what came before it is delivered. */
@@ -364,10 +364,10 @@ static void call_deliver(struct rpc_client_call *self)
     call_free(self);
 }
 
-static void tell_news(struct rpc_client *self)
+static void report_news(struct rpc_client *self)
 {
-    if (self->ready && !self->told_ready) {
-        self->told_ready = true;
+    if (self->ready && !self->reported_ready) {
+        self->reported_ready = true;
         if (self->handler->ready)
             self->handler->ready(self->ctx, self);
     }
@@ -375,8 +375,8 @@ static void tell_news(struct rpc_client *self)
         self->goaway_came = false;
         refuse_queued(self);
     }
-    if (self->going_away && !self->told_going_away) {
-        self->told_going_away = true;
+    if (self->going_away && !self->reported_going_away) {
+        self->reported_going_away = true;
         if (self->handler->going_away)
             self->handler->going_away(self->ctx, self);
     }
@@ -385,7 +385,7 @@ static void tell_news(struct rpc_client *self)
 void h2_client_deliver(struct rpc_client *self)
 {
     struct list batch;
-    tell_news(self);
+    report_news(self);
     if (list_empty(&self->link.work))
         return;
     batch = self->link.work;

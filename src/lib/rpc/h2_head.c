@@ -70,7 +70,7 @@ static bool is_valid_value(struct bytes value)
 /* Checks a field by RFC 9113 (8.2, 8.3), with two exceptions: blanks around values are allowed, and
  * :authority may be any text, because etcdctl 3.4 sends "http://host:port". Returns false if the
  * field is to be ignored or makes the head malformed. */
-static bool judge_field(struct rpc_call *call, enum head_field field, struct bytes name,
+static bool check_field(struct rpc_call *call, enum head_field field, struct bytes name,
                         struct bytes value)
 {
     bool pseudo = name.len > 0 && name.data[0] == ':';
@@ -104,7 +104,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, nghtt
         return 0;
     struct bytes key = rcbuf_bytes(name), text = rcbuf_bytes(value);
     enum head_field field = head_field_of(key);
-    if (!judge_field(call, field, key, text))
+    if (!check_field(call, field, key, text))
         return 0;
     call->head_list_bytes += key.len + text.len + 32;
     if (call->head_list_bytes > self->conn->pool->limits.header_list_bytes_max) {

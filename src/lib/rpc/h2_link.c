@@ -90,7 +90,7 @@ static int send_data_callback(nghttp2_session *session, nghttp2_frame *frame,
     stream->progress_ms = pool_now_ms(link->pool);
     if (stream->blocked && stream->outbox.bytes <= out_call_unsent_bytes_max(link->out) / 2) {
         stream->blocked = false;
-        stream->tell_writable = true;
+        stream->notify_writable = true;
         h2_stream_work(stream);
     }
     return link->out->bytes >= out_slice_bytes(link->out) ? NGHTTP2_ERR_PAUSE : 0;

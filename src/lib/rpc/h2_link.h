@@ -85,7 +85,7 @@ struct h2_stream {
     bool ended;                              /* its last frame is framed */
     bool has_source;                         /* as link->sourced_bytes has counted it */
     bool blocked;                            /* was not writable */
-    bool tell_writable;
+    bool notify_writable;
     bool remote_closed;  /* END_STREAM came */
     bool closed;         /* nghttp2 has forgotten it */
     bool is_broken;      /* its client broke a rule of HTTP/2; RST_STREAM is submitted */
@@ -161,7 +161,7 @@ void h2_window_settings_acked(struct h2_link *self);
 void h2_stream_count_arriving(struct h2_stream *self);
 /* Once a pass: narrows the streams' windows if the connection holds too many unfinished bytes, or
  * widens them again. */
-void h2_window_judge(struct h2_link *self);
+void h2_window_check(struct h2_link *self);
 /* True if the connection's calls without a message hold more memory than is left for others.
  * Further calls are then refused. */
 bool h2_window_crowded(const struct h2_link *self);

@@ -138,7 +138,7 @@ void h2_stream_consumed(struct h2_stream *self, size_t n)
 
 void h2_stream_count_arriving(struct h2_stream *self)
 {
-    /* The handler accounts for the room that it has granted. */
+    /* The handler accounts for the space that it has granted. */
     size_t unfinished = self->inbox.granted ? 0 : self->inbox.cap;
     size_t all = unfinished + self->head_bytes + (self->awaits_message ? CALL_BYTES : 0);
     self->link->window.unfinished_bytes += unfinished - self->unfinished_bytes;
@@ -148,18 +148,18 @@ void h2_stream_count_arriving(struct h2_stream *self)
     self->arriving_bytes = all;
 }
 
-static size_t room_left(const struct rpc_pool *pool)
+static size_t space_left(const struct rpc_pool *pool)
 {
     size_t max = pool->limits.arriving_bytes_max;
     size_t used = pool->arriving_bytes + pool->arriving_elsewhere_bytes;
     return used < max ? max - used : 0;
 }
 
-/* Whether the connection exceeds its share of the remaining room. Shares shrink as the room fills,
- * so that later connections still find some. */
+/* Whether the connection exceeds its share of the remaining space. Shares shrink as the space
+ * fills, so that later connections still find some. */
 static bool too_much(const struct h2_link *self)
 {
-    size_t share = room_left(self->pool) / 8;
+    size_t share = space_left(self->pool) / 8;
     if (share < SHARE_BYTES_MIN)
         share = SHARE_BYTES_MIN;
     return self->window.unfinished_bytes > (self->window.narrow ? share / 2 : share);
@@ -172,7 +172,7 @@ bool h2_stream_takes_data(const struct h2_stream *self, size_t n)
     if (n == 0 || left >= window->hidden_bytes)
         return true;
     return left >= 0 && (self->discard || window->unfinished_bytes < OLD_CREDIT_BYTES_MIN ||
-                         room_left(self->link->pool) > 0);
+                         space_left(self->link->pool) > 0);
 }
 
 /* ---- the connection --------------------------------------------------------------------- */
@@ -199,7 +199,7 @@ void h2_window_settings_acked(struct h2_link *self)
         self->failed = true;
     if (!window->narrow && !window->is_small)
         return;
-    /* The windows have shrunk, so streams with data in flight may need more room. */
+    /* The windows have shrunk, so streams with data in flight may need more space. */
     LIST_FOREACH (node, &self->streams) {
         struct h2_stream *stream = LIST_ENTRY(node, struct h2_stream, node);
         if (inbox_waiting(&stream->inbox) > 0)
@@ -209,7 +209,7 @@ void h2_window_settings_acked(struct h2_link *self)
     }
 }
 
-void h2_window_judge(struct h2_link *self)
+void h2_window_check(struct h2_link *self)
 {
     struct h2_window *window = &self->window;
     if (window->settings_unacked > 0)
@@ -231,5 +231,5 @@ void h2_window_judge(struct h2_link *self)
 bool h2_window_crowded(const struct h2_link *self)
 {
     size_t held = self->window.arriving_bytes;
-    return held > CALLS_BYTES_MIN && held > room_left(self->pool);
+    return held > CALLS_BYTES_MIN && held > space_left(self->pool);
 }

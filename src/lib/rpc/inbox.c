@@ -131,8 +131,8 @@ static enum inbox_result show(struct inbox *self, struct rpc_pool *pool, const u
     return unpack(self, pool, self->message, ret_bad);
 }
 
-/* Judges a prefix before a byte of its message is kept. INBOX_MESSAGE: all right. */
-static enum inbox_result judge(const struct inbox *self, const struct rpc_pool *pool,
+/* Checks a prefix before a byte of its message is kept. INBOX_MESSAGE: all right. */
+static enum inbox_result check(const struct inbox *self, const struct rpc_pool *pool,
                                const uint8_t *prefix, struct inbox_bad *ret_bad)
 {
     if (prefix[0] > 1)
@@ -174,9 +174,9 @@ enum inbox_result inbox_next(struct inbox *self, struct rpc_pool *pool, struct i
         kept = true;
     }
     const uint8_t *at = kept ? self->data + self->start : self->chunk.data;
-    enum inbox_result judged = judge(self, pool, at, ret_bad);
-    if (judged != INBOX_MESSAGE)
-        return judged;
+    enum inbox_result checked = check(self, pool, at, ret_bad);
+    if (checked != INBOX_MESSAGE)
+        return checked;
 
     size_t len = grpc_prefix_length(at);
     size_t total = len + GRPC_PREFIX_BYTES;
@@ -185,7 +185,7 @@ enum inbox_result inbox_next(struct inbox *self, struct rpc_pool *pool, struct i
         return show(self, pool, at, len, ret_bad);
     }
     if (self->granted && self->cap - self->start < total) {
-        /* Room is reserved: no growing in steps. */
+        /* Space is reserved: no growing in steps. */
         self->data = rpc_realloc(self->data, self->start + total);
         self->cap = self->start + total;
     }

@@ -3,7 +3,7 @@
  *     DATA chunks ──> [ 1 byte flag │ 4 bytes length │ message ] …
  *
  * A message that lies whole in one chunk is shown where it lies; otherwise it is gathered in a
- * buffer that grows with what arrives, and is made whole at once only after room for it was
+ * buffer that grows with what arrives, and is made whole at once only after space for it was
  * reserved. Bounds: one buffer of what the stream's window lets through (h2_window.c).
  * Thread: the connection's.  Owns: its buffers (malloc, so that a message can be taken over). */
 #pragma once
@@ -19,7 +19,7 @@ struct inbox {
     struct bytes message; /* it, unpacked */
     uint8_t *unpacked;    /* where it was unpacked to */
     bool in_chunk;        /* it lies in the chunk */
-    bool granted;         /* room for the message in the making is reserved */
+    bool granted;         /* space for the message in the making is reserved */
     bool gzip;            /* grpc-encoding of the stream */
 };
 
@@ -41,7 +41,7 @@ enum inbox_result inbox_next(struct inbox *self, struct rpc_pool *pool, struct i
 /* The wire bytes that the first incomplete message still lacks; 0 if none has begun. *ret_total is
  * its whole size, as far as that is known. */
 size_t inbox_rest(const struct inbox *self, size_t *ret_total);
-/* Room for that message is reserved. */
+/* Space for that message is reserved. */
 void inbox_grant(struct inbox *self);
 /* The message was delivered; returns the wire bytes that are consumed by it. */
 size_t inbox_shown(struct inbox *self);

@@ -43,7 +43,7 @@ static void deliver_scanned(struct http_exchange *exchange)
     struct bytes text = bytes_of(exchange->body.data + self->start, self->scanned - self->start);
     bool is_first = !self->has_begun;
     self->start = self->scanned;
-    self->has_begun = exchange->request_told = true;
+    self->has_begun = exchange->request_reported = true;
     (is_first ? handler->http_request : handler->http_body)(exchange->conn->ctx, exchange, text);
 }
 

@@ -16,8 +16,8 @@ struct out_block {
 struct rpc_slice {
     struct iovec *iov;
     unsigned count, max;
-    size_t room;
-    uint8_t *scratch; /* where the next small copy goes; as large as room at first */
+    size_t space;
+    uint8_t *scratch; /* where the next small copy goes; as large as space at first */
 };
 
 static const uint8_t zeros[16 << 10];
@@ -38,10 +38,10 @@ void out_init(struct out *self, struct rpc_pool *pool)
 static size_t unless_crowded(const struct out *self, size_t bytes)
 {
     const struct rpc_pool *pool = self->pool;
-    bool has_room =
+    bool has_space =
         pool->unsent_bytes + pool->unsent_elsewhere_bytes < pool->limits.unsent_bytes_max;
-    return has_room && self->written_bytes > READER_BYTES_MIN ? bytes
-                                                              : pool_unless_crowded(pool, bytes);
+    return has_space && self->written_bytes > READER_BYTES_MIN ? bytes
+                                                               : pool_unless_crowded(pool, bytes);
 }
 
 size_t out_slice_bytes(const struct out *self)
@@ -151,10 +151,10 @@ uint8_t *out_reserve(struct out *self, size_t n)
 void out_put(struct out *self, struct bytes literal)
 {
     while (literal.len > 0) {
-        size_t room = self->last ? self->last->cap - self->last->used : 0;
+        size_t capacity = self->last ? self->last->cap - self->last->used : 0;
         size_t n = literal.len;
-        if (n > room)
-            n = room >= 256 ? room : n < OUT_BLOCK_BYTES ? n : OUT_BLOCK_BYTES;
+        if (n > capacity)
+            n = capacity >= 256 ? capacity : n < OUT_BLOCK_BYTES ? n : OUT_BLOCK_BYTES;
         memcpy(out_reserve(self, n), literal.data, n);
         literal = bytes_skip(literal, n);
     }
@@ -176,16 +176,16 @@ void out_put_source(struct out *self, struct out_source *source, size_t n)
 
 /* ---- showing ---------------------------------------------------------------------------- */
 
-size_t rpc_slice_room(const struct rpc_slice *self)
+size_t rpc_slice_capacity(const struct rpc_slice *self)
 {
-    return self->count < self->max ? self->room : 0;
+    return self->count < self->max ? self->space : 0;
 }
 
 size_t rpc_slice_put(struct rpc_slice *self, struct bytes run)
 {
     if (run.len == 0)
         return 0;
-    size_t n = run.len < self->room ? run.len : self->room;
+    size_t n = run.len < self->space ? run.len : self->space;
     if (n == 0)
         return 0;
     CHECK(self->iov);
@@ -205,7 +205,7 @@ size_t rpc_slice_put(struct rpc_slice *self, struct bytes run)
             return 0;
         self->iov[self->count++] = (struct iovec){(void *)(uintptr_t)run.data, n};
     }
-    self->room -= n;
+    self->space -= n;
     return n;
 }
 
@@ -214,25 +214,26 @@ err rpc_data_source_copy(const struct rpc_data_source *self, uint8_t *to, size_t
     uint8_t scratch[16 << 10];
     struct iovec iov[64];
     while (len > 0) {
-        size_t room = len < sizeof(scratch) ? len : sizeof(scratch);
-        struct rpc_slice slice = {.iov = iov, .max = COUNT(iov), .room = room, .scratch = scratch};
+        size_t capacity = len < sizeof(scratch) ? len : sizeof(scratch);
+        struct rpc_slice slice = {
+            .iov = iov, .max = COUNT(iov), .space = capacity, .scratch = scratch};
         TRY(self->ops->produce(self->ctx, &slice));
-        if (slice.room == room)
+        if (slice.space == capacity)
             return ERR_CORRUPT;
         for (unsigned i = 0; i < slice.count; i++)
             to = mempcpy(to, iov[i].iov_base, iov[i].iov_len);
-        self->ops->advance(self->ctx, room - slice.room);
-        len -= room - slice.room;
+        self->ops->advance(self->ctx, capacity - slice.space);
+        len -= capacity - slice.space;
     }
     return OK;
 }
 
 static void show_zeros(struct rpc_slice *slice)
 {
-    while (slice->room > 0 && slice->count < slice->max) {
-        size_t n = slice->room < sizeof(zeros) ? slice->room : sizeof(zeros);
+    while (slice->space > 0 && slice->count < slice->max) {
+        size_t n = slice->space < sizeof(zeros) ? slice->space : sizeof(zeros);
         slice->iov[slice->count++] = (struct iovec){(void *)(uintptr_t)zeros, n};
-        slice->room -= n;
+        slice->space -= n;
     }
 }
 
@@ -240,19 +241,19 @@ static void show_zeros(struct rpc_slice *slice)
 static void show_source(struct out *self, struct out_source *source, struct rpc_slice *slice,
                         size_t want)
 {
-    size_t rest = slice->room - want;
-    slice->room = want;
-    while (slice->room > 0 && slice->count < slice->max) {
+    size_t rest = slice->space - want;
+    slice->space = want;
+    while (slice->space > 0 && slice->count < slice->max) {
         if (source->over || source->broken) {
             show_zeros(slice);
             break;
         }
-        size_t before = slice->room;
+        size_t before = slice->space;
         source->shown = true;
         err e = source->source.ops->produce(source->source.ctx, slice);
         if (err_is(e, ERR_AGAIN))
             break;
-        if (!err_ok(e) || (slice->room == before && slice->count < slice->max)) {
+        if (!err_ok(e) || (slice->space == before && slice->count < slice->max)) {
             /* If the last bytes are already framed, padding with zeros would complete a corrupt
              * message. Break the connection instead. */
             if (source->unframed == 0)
@@ -261,36 +262,36 @@ static void show_source(struct out *self, struct out_source *source, struct rpc_
             source->may_repeat = err_is(e, ERR_DECLINED);
             continue;
         }
-        if (slice->room == before)
+        if (slice->space == before)
             break;
     }
-    slice->room += rest;
+    slice->space += rest;
 }
 
 size_t out_show(struct out *self, struct iovec *iov, unsigned iov_max, unsigned *ret_iov_count)
 {
     CHECK(iov && iov_max > 0);
     size_t slice_bytes = self->pool->limits.slice_bytes;
-    struct rpc_slice slice = {.iov = iov, .max = iov_max, .room = slice_bytes};
-    for (unsigned i = 0; i < self->count && slice.room > 0 && slice.count < slice.max; i++) {
+    struct rpc_slice slice = {.iov = iov, .max = iov_max, .space = slice_bytes};
+    for (unsigned i = 0; i < self->count && slice.space > 0 && slice.count < slice.max; i++) {
         struct out_segment *segment = segment_at(self, i);
-        size_t want = segment->len < slice.room ? segment->len : slice.room;
-        size_t before = slice.room;
+        size_t want = segment->len < slice.space ? segment->len : slice.space;
+        size_t before = slice.space;
         if (segment->source) {
             if (!slice.scratch)
                 slice.scratch = pool_scratch(self->pool);
             show_source(self, segment->source, &slice, want);
         } else {
             iov[slice.count++] = (struct iovec){(void *)(uintptr_t)segment->data, want};
-            slice.room -= want;
+            slice.space -= want;
         }
-        if (before - slice.room < want)
+        if (before - slice.space < want)
             break;
     }
     if (self->broken)
         return 0;
     *ret_iov_count = slice.count;
-    return slice_bytes - slice.room;
+    return slice_bytes - slice.space;
 }
 
 /* ---- writing ---------------------------------------------------------------------------- */

@@ -51,7 +51,7 @@ void out_init(struct out *self, struct rpc_pool *pool);
 void out_done(struct out *self);
 /* Copies. */
 void out_put(struct out *self, struct bytes literal);
-/* Room for exactly n literal bytes that the caller fills at once; n <= 1024. */
+/* Space for exactly n literal bytes that the caller fills at once; n <= 1024. */
 uint8_t *out_reserve(struct out *self, size_t n);
 /* The next n unframed bytes of the data source. */
 void out_put_source(struct out *self, struct out_source *source, size_t n);

@@ -54,8 +54,8 @@ static size_t block_bytes(const struct outbox_item *last, size_t len)
     if (!last || !last->cap || bytes >= SHARED_BYTES_MAX)
         return bytes;
     size_t twice = 2 * (sizeof(*last) + last->cap);
-    size_t room = twice < SHARED_BYTES_MAX ? twice : SHARED_BYTES_MAX;
-    return room > bytes ? room : bytes;
+    size_t capacity = twice < SHARED_BYTES_MAX ? twice : SHARED_BYTES_MAX;
+    return capacity > bytes ? capacity : bytes;
 }
 
 static uint8_t *reserve(struct outbox *self, struct rpc_pool *pool, size_t len)

@@ -202,7 +202,7 @@ static void options_init(struct rpc_pool *self)
     /* Do not limit cancellations: honest clients make many, and they cost no more than calls. */
     nghttp2_option_set_stream_reset_rate_limit(self->server_option, UINT64_MAX, UINT64_MAX);
     nghttp2_option_set_no_auto_ping_ack(self->server_option, 1);  /* h2_pings.c answers */
-    nghttp2_option_set_no_http_messaging(self->server_option, 1); /* h2_head.c judges */
+    nghttp2_option_set_no_http_messaging(self->server_option, 1); /* h2_head.c checks */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(self->client_option, 1);
 }
 

@@ -22,7 +22,7 @@ struct pool_free {
 struct rpc_pool {
     struct rpc_limits limits;
     struct wheel wheel;
-    uint64_t now_ms; /* the latest that anyone told; the wheel's is that of its last tick */
+    uint64_t now_ms; /* the latest that anyone reported; the wheel's is that of its last tick */
     struct pool_free *free[POOL_CLASSES];
     size_t kept_bytes; /* in the free lists */
     size_t used_bytes; /* handed out */

@@ -123,10 +123,10 @@ static void end_message(struct websocket *self)
 
 /* ---- frames ----------------------------------------------------------------------------- */
 
-static ssize_t give_input(uint8_t *to, size_t room, int flags, void *ctx)
+static ssize_t give_input(uint8_t *to, size_t capacity, int flags, void *ctx)
 {
     struct websocket *self = ctx;
-    size_t len = room < self->input.len ? room : self->input.len;
+    size_t len = capacity < self->input.len ? capacity : self->input.len;
     if (len == 0)
         return -1;
     memcpy(to, self->input.data, len);

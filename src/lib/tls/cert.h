@@ -34,7 +34,7 @@ static inline struct bytes tls_string_bytes(const ASN1_STRING *string)
 X509 *tls_cert_decode(struct bytes der);
 /* In TLS 1.2, OpenSSL neither shows nor accepts a server's EC certificate whose keyUsage lacks
  * digitalSignature. Go ignores a leaf's keyUsage. This sets the bit in what OpenSSL has parsed; the
- * bytes that are signed and sent stay. Call it before OpenSSL first judges the certificate. */
+ * bytes that are signed and sent stay. Call it before OpenSSL first checks the certificate. */
 void tls_cert_ignore_key_usage(X509 *leaf);
 
 /* Appends the subject's common name as UTF-8. Of several, the last one counts. */

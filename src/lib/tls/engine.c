@@ -310,22 +310,22 @@ static struct bytes cursor_take(struct tls_cursor *self, size_t max)
     return run;
 }
 
-/* The next len bytes, copied to `room` only if they are scattered. */
-static const uint8_t *cursor_gather(struct tls_cursor *self, size_t len, uint8_t *room)
+/* The next len bytes, copied to `scratch` only if they are scattered. */
+static const uint8_t *cursor_gather(struct tls_cursor *self, size_t len, uint8_t *scratch)
 {
     for (size_t at = 0; at < len;) {
         struct bytes run = cursor_take(self, len - at);
         if (run.len == len)
             return run.data;
-        memcpy(room + at, run.data, run.len);
+        memcpy(scratch + at, run.data, run.len);
         at += run.len;
     }
-    return room;
+    return scratch;
 }
 
 err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t len)
 {
-    uint8_t room[RECORD_BYTES];
+    uint8_t scratch[RECORD_BYTES];
     CHECK(self->established);
     TRY(self->failed);
     TRY(buf_reserve(&self->output, len + (len / RECORD_BYTES + 1) * RECORD_OVERHEAD_BYTES));
@@ -333,7 +333,8 @@ err tls_engine_encrypt(struct tls_engine *self, struct tls_cursor *from, size_t 
     while (len > 0) {
         size_t record_len = len < RECORD_BYTES ? len : RECORD_BYTES, written;
         keep_buffers(self, len > record_len);
-        if (!SSL_write_ex(self->ssl, cursor_gather(from, record_len, room), record_len, &written))
+        if (!SSL_write_ex(self->ssl, cursor_gather(from, record_len, scratch), record_len,
+                          &written))
             return fail(self);
         len -= record_len;
     }

@@ -60,7 +60,7 @@ X509 *tls_expiry_most_urgent(const STACK_OF(X509) * certs, bool are_authorities,
     return found;
 }
 
-/* The chain ends with the trusted certificate, which is judged in its own file. A client may also
+/* The chain ends with the trusted certificate, which is checked in its own file. A client may also
  * send roots and expired certificates, which the verification has not used. */
 struct tls_expiry tls_expiry_of_chain(const STACK_OF(X509) * chain, int64_t now_s)
 {

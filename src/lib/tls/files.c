@@ -45,8 +45,8 @@ err tls_file_read(struct tls_file *self, const char *path, struct tls_reason *re
         (void)close(fd);
     if (number == 0)
         return OK;
-    char room[128];
-    const char *why = strerror_r(number, room, sizeof(room));
+    char scratch[128];
+    const char *why = strerror_r(number, scratch, sizeof(scratch));
     return TLS_REFUSE(ret_reason, "%s %s: %c%s", fd < 0 ? "open" : "read", path,
                       tolower((unsigned char)why[0]), why + 1);
 }

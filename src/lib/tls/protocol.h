@@ -6,7 +6,7 @@
 
 #include <openssl/types.h>
 
-/* Judges the versions and cipher suites of the settings, without starting OpenSSL.
+/* Checks the versions and cipher suites of the settings, without starting OpenSSL.
  * Fails: ERR_USAGE, with a reason in etcd's words. */
 err tls_protocol_check(const struct tls_settings *settings, struct tls_reason *ret_reason);
 /* The name of the cipher suite with IANA's number; NULL if it is not known. */

@@ -1,4 +1,4 @@
-/* Judges the certificates that the other end shows. The rules are those of Go and etcd, which
+/* Checks the certificates that the other end shows. The rules are those of Go and etcd, which
  * differ from OpenSSL's defaults. In this order:
  *
  *  1. A valid path leads to any trusted certificate, which need not be a root (tls/path.h).

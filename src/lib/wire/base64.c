@@ -70,7 +70,7 @@ static bool is_line_end(uint8_t c)
 }
 
 /* A text with - or _ in it is URL-safe as a whole; one of a length not divisible by four has no
- * padding. Both are judged before line ends are dropped, as Go does. */
+ * padding. Both are checked before line ends are dropped, as Go does. */
 err base64_read(struct bytes text, uint8_t *to, size_t *ret_len)
 {
     bool url_safe =

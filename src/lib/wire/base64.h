@@ -11,10 +11,10 @@ err base64_write(struct bytes what, struct buf *out);
 char *base64_text(struct bytes what, struct arena *arena);
 
 /* Reads the standard or the URL-safe alphabet, padded or not; line ends count for nothing. `to`
- * has room for base64_room(text.len). Fails: ERR_SYNTAX. */
+ * has space for base64_capacity(text.len). Fails: ERR_SYNTAX. */
 err base64_read(struct bytes text, uint8_t *to, size_t *ret_len);
 
-static inline size_t base64_room(size_t text_len)
+static inline size_t base64_capacity(size_t text_len)
 {
     return text_len / 4 * 3 + 3;
 }

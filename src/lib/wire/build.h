@@ -6,7 +6,7 @@
 
 struct builder {
     struct arena *arena;
-    size_t room_bytes; /* what the arena may still give */
+    size_t space_bytes; /* what the arena may still give */
     unsigned depth_max;
     bool from_log;
 };

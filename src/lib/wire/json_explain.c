@@ -10,15 +10,15 @@
 /* A string with its quotes, a word, or one character. */
 static const char *token_at(const uint8_t *at, const uint8_t *end, struct arena *arena)
 {
-    size_t room = (size_t)(end - at), len = 1;
+    size_t capacity = (size_t)(end - at), len = 1;
     if (*at == '"') {
-        while (len < room && at[len] != '"')
+        while (len < capacity && at[len] != '"')
             len += at[len] == '\\' ? 2 : 1;
         len++;
     }
-    while (len < room && json_is_word(*at) && json_is_word(at[len]))
+    while (len < capacity && json_is_word(*at) && json_is_word(at[len]))
         len++;
-    len = len < room ? len : room;
+    len = len < capacity ? len : capacity;
     bool is_cut = len > TOKEN_BYTES_MAX;
     return arena_printf(arena, "%.*s%s", is_cut ? TOKEN_BYTES_MAX : (int)len, (const char *)at,
                         is_cut ? "..." : "");

@@ -57,7 +57,7 @@ static err parse_bytes(struct json_scan *self, void *value)
     void *memory;
     size_t len;
     TRY(json_string(self, &text));
-    TRY(builder_alloc(self->builder, base64_room(text.len), &memory));
+    TRY(builder_alloc(self->builder, base64_capacity(text.len), &memory));
     TRY(base64_read(text, memory, &len));
     *(ProtobufCBinaryData *)value = (ProtobufCBinaryData){len, memory};
     return OK;

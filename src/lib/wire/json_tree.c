@@ -118,7 +118,7 @@ static err read_value(struct reader *self, unsigned depth_max, struct json *valu
 static err read_text(struct bytes text, unsigned depth_max, bool whole, struct arena *arena,
                      const struct json **ret_value)
 {
-    struct builder builder = {.arena = arena, .room_bytes = SIZE_MAX};
+    struct builder builder = {.arena = arena, .space_bytes = SIZE_MAX};
     struct reader self = {
         .scan = {.at = text.data, .end = bytes_end(text), .builder = &builder, .lenient = true}};
     struct json *value = ARENA_NEW(arena, struct json);

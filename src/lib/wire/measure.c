@@ -39,10 +39,10 @@ static void level_leave(const struct level *self, size_t place)
     self->shape->struct_bytes += sizeof(ProtobufCMessage *);
 }
 
-static err finish(const struct level *outside, size_t room_bytes, struct wire_shape *ret_shape)
+static err finish(const struct level *outside, size_t space_bytes, struct wire_shape *ret_shape)
 {
     outside->shape->breadth = outside->singular_breadth;
-    if (outside->shape->struct_bytes > room_bytes)
+    if (outside->shape->struct_bytes > space_bytes)
         return ERR_LIMIT;
     *ret_shape = *outside->shape;
     return OK;
@@ -79,7 +79,7 @@ err wire_measure(const ProtobufCMessageDescriptor *descriptor, struct bytes in,
     struct wire_shape shape = {0};
     struct level outside = {.shape = &shape, .depth_left = bounds.depth_max};
     TRY(measure_bytes(&outside, descriptor, in, 0));
-    return finish(&outside, bounds.room_bytes, ret_shape);
+    return finish(&outside, bounds.space_bytes, ret_shape);
 }
 
 /* ── JSON ───────────────────────────────────────────────────────────────────────────────────── */
@@ -128,5 +128,5 @@ err wire_json_measure(const ProtobufCMessageDescriptor *descriptor, struct bytes
     struct level outside = {.shape = &shape, .depth_left = bounds.depth_max};
     if (err_is(measure_object(&outside, descriptor, &scan, 0), ERR_LIMIT))
         return ERR_LIMIT;
-    return finish(&outside, bounds.room_bytes, ret_shape);
+    return finish(&outside, bounds.space_bytes, ret_shape);
 }

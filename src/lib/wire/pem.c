@@ -15,16 +15,16 @@ void pem_reader_init(struct pem_reader *self, struct bytes text)
     *self = (struct pem_reader){.rest = utf8_skip_mark(text)};
 }
 
-static void room_clear(struct pem_reader *self)
+static void space_clear(struct pem_reader *self)
 {
-    if (self->room)
-        explicit_bzero(self->room, self->room_bytes);
-    free(TAKE(self->room));
+    if (self->scratch)
+        explicit_bzero(self->scratch, self->space_bytes);
+    free(TAKE(self->scratch));
 }
 
 void pem_reader_done(struct pem_reader *self)
 {
-    room_clear(self);
+    space_clear(self);
 }
 
 /* Returns the line without its end and without the blanks before that. text is not empty. */
@@ -54,20 +54,20 @@ static bool skip_headers(struct bytes *body)
 
 static bool decode(struct pem_reader *self, struct bytes body, struct bytes *ret_der)
 {
-    room_clear(self);
-    self->room_bytes = body.len + base64_room(body.len);
-    self->room = malloc(self->room_bytes);
-    CHECK(self->room);
+    space_clear(self);
+    self->space_bytes = body.len + base64_capacity(body.len);
+    self->scratch = malloc(self->space_bytes);
+    CHECK(self->scratch);
     size_t digits = 0, len;
     for (size_t i = 0; i < body.len; i++) {
         uint8_t c = body.data[i];
         if (c == '-' || c == '_')
             return false; /* base64_read would take the alphabet for URLs */
         if (c != ' ' && c != '\t' && c != '\r' && c != '\n')
-            self->room[digits++] = c;
+            self->scratch[digits++] = c;
     }
-    uint8_t *der = self->room + body.len;
-    if (digits % 4 != 0 || !err_ok(base64_read(bytes_of(self->room, digits), der, &len)))
+    uint8_t *der = self->scratch + body.len;
+    if (digits % 4 != 0 || !err_ok(base64_read(bytes_of(self->scratch, digits), der, &len)))
         return false;
     *ret_der = bytes_of(der, len);
     return true;

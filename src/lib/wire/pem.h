@@ -16,8 +16,8 @@ struct pem_reader {
     struct bytes rest; /* borrowed */
     unsigned damaged;  /* blocks that were skipped so far */
     bool cut_off;      /* the text ends inside a block, as a file that is half written does */
-    uint8_t *room;
-    size_t room_bytes;
+    uint8_t *scratch;
+    size_t space_bytes;
 };
 
 struct pem_block {

@@ -245,21 +245,21 @@ void cluster_list_await_names(const struct cluster_list *self, const struct memb
 static err check_urls(struct arena *arena, const struct cluster_member *member,
                       const struct config *config, const char **ret_reason)
 {
-    const struct url_list *listed = &member->peer_urls, *told = &config->advertise_peer_urls;
-    const char *told_text = url_list_join(arena, told);
+    const struct url_list *listed = &member->peer_urls, *reported = &config->advertise_peer_urls;
+    const char *reported_text = url_list_join(arena, reported);
     for (size_t i = 0; i < listed->count; i++) {
-        if (has_address(arena, told, &listed->items[i]))
+        if (has_address(arena, reported, &listed->items[i]))
             continue;
         *ret_reason =
             arena_printf(arena,
                          "--initial-cluster has %s=%s but missing from "
                          "--initial-advertise-peer-urls=%s (resolved urls: \"%s\" != \"%s\")",
-                         member->name, listed->items[i].text, told_text, told_text,
+                         member->name, listed->items[i].text, reported_text, reported_text,
                          url_list_join(arena, listed));
         return ERR_USAGE;
     }
-    for (size_t i = 0; i < told->count; i++) {
-        if (has_address(arena, listed, &told->items[i]))
+    for (size_t i = 0; i < reported->count; i++) {
+        if (has_address(arena, listed, &reported->items[i]))
             continue;
         const char *pairs = "";
         for (size_t j = 0; j < listed->count; j++)
@@ -268,7 +268,7 @@ static err check_urls(struct arena *arena, const struct cluster_member *member,
         *ret_reason = arena_printf(arena,
                                    "--initial-advertise-peer-urls has %s but missing from "
                                    "--initial-cluster=%s",
-                                   told->items[i].text, pairs);
+                                   reported->items[i].text, pairs);
         return ERR_USAGE;
     }
     return OK;

@@ -126,8 +126,8 @@ static inline int64_t config_quota_bytes(const struct config *self)
 {
     return self->quota_backend_bytes ? self->quota_backend_bytes : CONFIG_QUOTA_DEFAULT;
 }
-/* Whether writes wait at a full quota, for the compaction that will make room. */
-static inline bool config_waits_for_room(const struct config *self)
+/* Whether writes wait at a full quota, for the compaction that will make space. */
+static inline bool config_waits_for_space(const struct config *self)
 {
     return self->auto_compaction_at_quota != 0;
 }

@@ -8,26 +8,26 @@
 #include <string.h>
 
 /* Remembers logged damage, so that a client that keeps retrying does not fill the log. */
-#define DAMAGES_TOLD 64
-#define DAMAGE_MS    UINT64_C(1000)
+#define DAMAGES_REPORTED 64
+#define DAMAGE_MS        UINT64_C(1000)
 
 struct damages {
     pthread_mutex_t lock;
-    uint64_t told_ms; /* the last time */
+    uint64_t reported_ms; /* the last time */
     unsigned next;
-    struct revlog_fault places[DAMAGES_TOLD];
+    struct revlog_fault places[DAMAGES_REPORTED];
 };
 
 static bool damage_is_new(struct damages *self, const struct revlog_fault *fault, uint64_t now_ms)
 {
-    if (self->told_ms && now_ms - self->told_ms < DAMAGE_MS)
+    if (self->reported_ms && now_ms - self->reported_ms < DAMAGE_MS)
         return false;
-    for (unsigned i = 0; i < DAMAGES_TOLD && i < self->next; i++)
+    for (unsigned i = 0; i < DAMAGES_REPORTED && i < self->next; i++)
         if (self->places[i].seq == fault->seq && self->places[i].offset == fault->offset &&
             strcmp(self->places[i].file, fault->file) == 0)
             return false;
-    self->places[self->next++ % DAMAGES_TOLD] = *fault;
-    self->told_ms = now_ms;
+    self->places[self->next++ % DAMAGES_REPORTED] = *fault;
+    self->reported_ms = now_ms;
     return true;
 }
 

@@ -160,10 +160,10 @@ err force_jump_run(struct boot *boot, const struct boot_config *config, int64_t 
 
 bool force_jump_recall(const struct boot *boot, const struct io_fs *fs, struct force_jump *ret_jump)
 {
-    char room[64] = "";
+    char scratch[64] = "";
     uint64_t numbers[3];
-    struct bytes text = bytes_of(room, 0);
-    if (marker_read(fs, boot->member_dir, NOTE_NAME, room, sizeof(room), &text.len).code)
+    struct bytes text = bytes_of(scratch, 0);
+    if (marker_read(fs, boot->member_dir, NOTE_NAME, scratch, sizeof(scratch), &text.len).code)
         return false;
     for (size_t i = 0; i < 3; i++) {
         if (!number_take(&text, 10, INT64_MAX, &numbers[i]) || !text.len)

@@ -2,7 +2,7 @@
  *
  * Member and cluster ids cannot tell: a restore with the same token gives the same ids. So a new
  * log gets a random id (log_metadata.h), and its stores are marked with that id and their origin
- * (storage/origin_mark.h). Files of etcd and of earlier releases have neither, and are judged by
+ * (storage/origin_mark.h). Files of etcd and of earlier releases have neither, and are checked by
  * what they hold:
  *
  *     a store that has keys in term 1      was restored and has applied nothing since, because no

@@ -1,5 +1,5 @@
 /* Which of several members has the newest data. A wrong choice discards acknowledged writes, so
- * the doctor, `etcd force`, and through `etcdutl newest` the playbooks and the chart all ask here.
+ * the doctor, `etcd force`, and through `etcdutl newest` the playbooks and the report all ask here.
  *
  * As in an election of raft, the term of the log's last entry counts first, and then its index.
  * That holds only within one history, and only if no log is unknown.

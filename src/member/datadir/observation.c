@@ -38,7 +38,7 @@ static void object(struct observation *self, err e)
 }
 
 /* Records a finding about one part, and returns its error. */
-static err judge(struct observation *self, enum start_part *part, struct boot_finding found)
+static err check(struct observation *self, enum start_part *part, struct boot_finding found)
 {
     if (err_ok(found.error))
         return OK;
@@ -56,9 +56,9 @@ static err judge(struct observation *self, enum start_part *part, struct boot_fi
 }
 
 /* The same for a call that has left its reason in self->cause. */
-static err judge_call(struct observation *self, enum start_part *part, err e)
+static err check_call(struct observation *self, enum start_part *part, err e)
 {
-    return judge(self, part, (struct boot_finding){e, self->cause.reason});
+    return check(self, part, (struct boot_finding){e, self->cause.reason});
 }
 
 /* ── The files ──────────────────────────────────────────────────────────────────────────────── */
@@ -100,7 +100,7 @@ static err read_marker(struct observation *self)
         return OK;
     if (e.code) { /* a damaged marker says nothing about the log, which must stay where it is */
         e = boot_refuse(self->boot, &self->cause.reason, e, "cannot read", path);
-        return judge_call(self, &self->facts.log, err_is(e, ERR_CORRUPT) ? ERR_MISMATCH : e);
+        return check_call(self, &self->facts.log, err_is(e, ERR_CORRUPT) ? ERR_MISMATCH : e);
     }
     self->facts.marker = markers[self->mark.step];
     self->cause.reason =
@@ -140,7 +140,7 @@ static err check_host(struct observation *self, const struct membership *members
 {
     if (self->config->is_tool || self->boot->is_new)
         return OK;
-    return judge_call(self, &self->facts.log,
+    return check_call(self, &self->facts.log,
                       namesake_check(self->config->config, self->boot->member_id, members->members,
                                      members->count, &self->boot->arena, &self->cause.reason));
 }
@@ -152,7 +152,7 @@ static err check_host_in_log(struct observation *self)
     struct membership *members;
     err e = log_replay_members(boot->log, &members);
     if (e.code)
-        return judge_call(
+        return check_call(
             self, &self->facts.log,
             boot_refuse(boot, &self->cause.reason, e, "cannot read the members in", boot->log_dir));
     if (!self->mark.peers.count) /* the settings of a cluster's first host name no other member */
@@ -179,7 +179,7 @@ static err find_import(struct observation *self)
 {
     struct boot *boot = self->boot;
     const char **reason = &self->cause.reason;
-    TRY(judge_call(self, &self->facts.store,
+    TRY(check_call(self, &self->facts.store,
                    lineage_check_contents(boot, &self->config->boot, reason)));
     self->import = (struct import){.build = boot_build_config(boot, &self->config->boot),
                                    .config = self->config->config,
@@ -199,7 +199,7 @@ static err find_import(struct observation *self)
     if (err_is(e, ERR_CORRUPT) && self->import.index > boot->log_recovery.last_index &&
         log_has_grown(self))
         return OK;
-    return judge_call(self, &self->facts.store, err_is(e, ERR_CORRUPT) ? ERR_MISMATCH : e);
+    return check_call(self, &self->facts.store, err_is(e, ERR_CORRUPT) ? ERR_MISMATCH : e);
 }
 
 /* Whether the store reaches the log, and the log the store. */
@@ -218,7 +218,7 @@ static err check_fit(struct observation *self, const char *etcd_db)
         return OK;
     if (!has_record || (fit.refusal != WAL_REFUSAL_LOG_WITHOUT_STORE &&
                         fit.refusal != WAL_REFUSAL_STAGED_STORE_MISSING))
-        return judge(self, &facts->log, found);
+        return check(self, &facts->log, found);
     if (facts->store != PART_DAMAGED)
         self->cause = found;
     if (boot->has_store)
@@ -286,8 +286,8 @@ static err read_parts(struct observation *self, const char *etcd_db)
     struct start_facts *facts = &self->facts;
     struct boot_finding log, store;
     boot_load(boot, &self->config->boot, &log, &store);
-    (void)judge(self, &facts->store, store);
-    TRY(judge(self, &facts->log, log));
+    (void)check(self, &facts->store, store);
+    TRY(check(self, &facts->log, log));
     if (stays_out(self))
         return OK;
     if (facts->marker == MARKER_DOUBTED && is_emptied_founder(self))

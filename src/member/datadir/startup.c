@@ -1,5 +1,5 @@
 /* A member that rebuilds its store is not ready before it has applied what its log had
- * committed. Serializable reads would see old values, and be judged by permissions that were
+ * committed. Serializable reads would see old values, and be checked by permissions that were
  * revoked since. */
 #include "datadir/startup.h"
 
@@ -244,7 +244,7 @@ static err act(struct start *self)
         return jump(self);
     case START_REBUILD:
         return rebuild(self);
-    case START_CLAIM: /* it takes seconds, so the files are judged again before they are moved */
+    case START_CLAIM: /* it takes seconds, so the files are checked again before they are moved */
         boot_close_log(self->boot);
         return replacement_claim(self->config.replacement, seen, self->reason);
     case START_QUARANTINE:

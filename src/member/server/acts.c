@@ -31,7 +31,7 @@ void acts_register_metrics(void)
     metric_register(&cancelled);
 }
 
-static void tell_cancelled(const struct replica_act *act)
+static void report_cancelled(const struct replica_act *act)
 {
     const struct mvcc_reader *reader = &act->reader;
     char address[MVCC_READER_ADDRESS_BYTES];
@@ -44,7 +44,7 @@ static void tell_cancelled(const struct replica_act *act)
          LOG_INT("bytes-in-use", act->in_use_bytes), LOG_PROBLEM("slow-readers"));
 }
 
-void acts_tell(const struct replica_act *act)
+void acts_report(const struct replica_act *act)
 {
     switch (act->kind) {
     case ACT_COMPACTED:
@@ -73,7 +73,7 @@ void acts_tell(const struct replica_act *act)
                   LOG_HEX("member-id", act->member_id), LOG_INT("bytes-in-use", act->in_use_bytes));
         return;
     case ACT_CANCELLED_READERS:
-        tell_cancelled(act);
+        report_cancelled(act);
         return;
     case ACT_SENDS_STORE:
         CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "sending a new store to a member with a damaged one",

@@ -6,4 +6,4 @@
 
 /* Once, before threads start. */
 void acts_register_metrics(void);
-void acts_tell(const struct replica_act *act);
+void acts_report(const struct replica_act *act);

@@ -1,9 +1,9 @@
 #include "server/assembly.h"
 
-static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+static err log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t capacity,
                        struct raft_entry *ret_entries, size_t *ret_count)
 {
-    return wal_log_entries(ctx, lo, hi, max_bytes, room, ret_entries, ret_count);
+    return wal_log_entries(ctx, lo, hi, max_bytes, capacity, ret_entries, ret_count);
 }
 
 static err log_term(void *ctx, uint64_t index, uint64_t *ret_term)

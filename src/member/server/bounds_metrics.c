@@ -3,7 +3,7 @@
 #include "base/metrics.h"
 
 static const struct bounds *member_bounds;
-static struct mvcc_range_room *member_sort_room;
+static struct mvcc_sort_budget *member_sort_budget;
 
 static err put_uses(const struct metric *metric, struct buf *out);
 
@@ -15,12 +15,12 @@ static struct metric limit = {
     "The bound on that memory. At the bound, clients wait or their requests are refused.",
     METRIC_GAUGE, .put_series = put_uses};
 
-static struct bound_use use_of_sorts(struct mvcc_range_room *room)
+static struct bound_use use_of_sorts(struct mvcc_sort_budget *budget)
 {
-    pthread_mutex_lock(&room->lock);
-    const struct bound_use use = {"sorts", room->small.used_bytes + room->large.used_bytes,
-                                  room->small.max_bytes + room->large.max_bytes};
-    pthread_mutex_unlock(&room->lock);
+    pthread_mutex_lock(&budget->lock);
+    const struct bound_use use = {"sorts", budget->small.used_bytes + budget->large.used_bytes,
+                                  budget->small.max_bytes + budget->large.max_bytes};
+    pthread_mutex_unlock(&budget->lock);
     return use;
 }
 
@@ -35,13 +35,13 @@ static err put_uses(const struct metric *metric, struct buf *out)
     struct bound_use use;
     for (unsigned number = 0; bounds_use(member_bounds, number, &use); number++)
         TRY(put_use(metric, use, out));
-    return put_use(metric, use_of_sorts(member_sort_room), out);
+    return put_use(metric, use_of_sorts(member_sort_budget), out);
 }
 
-void bounds_metrics_use(const struct bounds *bounds, struct mvcc_range_room *sort_room)
+void bounds_metrics_use(const struct bounds *bounds, struct mvcc_sort_budget *sort_budget)
 {
     member_bounds = bounds;
-    member_sort_room = sort_room;
+    member_sort_budget = sort_budget;
     metric_register(&used);
     metric_register(&limit);
 }

@@ -5,4 +5,4 @@
 #include "mvcc/range.h"
 
 /* Both are lent for as long as metrics are read. Thread: the main one, before the fronts start. */
-void bounds_metrics_use(const struct bounds *bounds, struct mvcc_range_room *sort_room);
+void bounds_metrics_use(const struct bounds *bounds, struct mvcc_sort_budget *sort_budget);

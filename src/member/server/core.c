@@ -23,7 +23,7 @@ struct core {
     uint64_t floor_seq, bucket_floor_seq;
     bool running;
     bool woken;
-    bool told_stopped;
+    bool reported_stopped;
     bool store_full, store_fault; /* as last reported */
     struct defragment defragment;
     struct scrub scrub;
@@ -121,7 +121,7 @@ static void take_log(struct core *self, uint64_t now_ms)
         if (reply->kind != WAL_LOG_DONE) {
             replica_log_full(self->config.replica, reply->kind == WAL_LOG_FULL, now_ms);
             self->config.notice(self->config.ctx,
-                                reply->kind == WAL_LOG_FULL ? CORE_LOG_FULL : CORE_LOG_ROOM, NULL);
+                                reply->kind == WAL_LOG_FULL ? CORE_LOG_FULL : CORE_LOG_SPACE, NULL);
             continue;
         }
         struct wal_log_batch *batch = LIST_ENTRY(reply, struct wal_log_batch, reply);
@@ -139,7 +139,7 @@ static void watch_store(struct core *self, const struct storage_store_status *st
 {
     const struct core_config *config = &self->config;
     if (status->disk_full != self->store_full)
-        config->notice(config->ctx, status->disk_full ? CORE_STORE_FULL : CORE_STORE_ROOM, NULL);
+        config->notice(config->ctx, status->disk_full ? CORE_STORE_FULL : CORE_STORE_SPACE, NULL);
     self->store_full = status->disk_full;
     if (status->fault.seq && !self->store_fault) {
         revlog_note_damage(config->revlog, &status->fault);
@@ -321,7 +321,7 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
     for (size_t i = 0; i < effects->promoted_count; i++)
         config->promoted(config->ctx, effects->promoted[i]);
     for (size_t i = 0; i < effects->act_count; i++)
-        acts_tell(&effects->acts[i]);
+        acts_report(&effects->acts[i]);
     if (effects->flush)
         flush(self, effects->flush);
     if (effects->sync_store)
@@ -338,8 +338,8 @@ static void carry_out(struct core *self, const struct replica_effects *effects)
         self->floor_seq = effects->floor_seq;
         storage_store_swept(config->store, effects->floor_seq);
     }
-    if (effects->stopped && !self->told_stopped) {
-        self->told_stopped = true;
+    if (effects->stopped && !self->reported_stopped) {
+        self->reported_stopped = true;
         config->stopped(config->ctx);
     }
 }

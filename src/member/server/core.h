@@ -20,10 +20,10 @@ struct core;
 
 /* Events of the disk that the operator should know of. Each is reported once. */
 enum core_notice {
-    CORE_LOG_FULL,   /* no room for a further segment of the write-ahead log */
-    CORE_LOG_ROOM,   /* there is again */
-    CORE_STORE_FULL, /* no room for a further segment of the store */
-    CORE_STORE_ROOM,
+    CORE_LOG_FULL,   /* no space for a further segment of the write-ahead log */
+    CORE_LOG_SPACE,  /* there is again */
+    CORE_STORE_FULL, /* no space for a further segment of the store */
+    CORE_STORE_SPACE,
     CORE_STORE_FAULT, /* cleaning met bad bytes; fault says where. It goes no further */
 };
 

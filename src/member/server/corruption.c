@@ -171,8 +171,8 @@ static bool is_suspect(const struct corruption *self, uint64_t member_id)
     return false;
 }
 
-static void tell(const struct check *check, const struct voice *odd, const struct voice *most,
-                 const char *what)
+static void announce(const struct check *check, const struct voice *odd, const struct voice *most,
+                     const char *what)
 {
     if (odd->drift != most->drift)
         LOGE(what, LOG_HEX("member-id", odd->member_id),
@@ -207,19 +207,20 @@ static void report_confirmed(struct corruption *self, const struct voice *odd,
     if (alarms_has(view_of(self)->alarms, ALARM_CORRUPT, odd->member_id))
         return;
     if (is_doubtful(self, odd) || is_doubtful(self, most)) {
-        tell(&self->check, odd, most,
-             "a member's hash differs from that of the majority; raising no alarm, because etcd "
-             "may hash in another way");
+        announce(
+            &self->check, odd, most,
+            "a member's hash differs from that of the majority; raising no alarm, because etcd "
+            "may hash in another way");
         return;
     }
-    tell(&self->check, odd, most,
-         "a member's data differ from those of the majority; raising the alarm CORRUPT");
+    announce(&self->check, odd, most,
+             "a member's data differ from those of the majority; raising the alarm CORRUPT");
     replica_raise_alarm(self->config.replica, odd->member_id, ALARM_CORRUPT);
     self->config.wake(self->config.ctx);
 }
 
 /* Called if the hashes differ. */
-static void judge(struct corruption *self)
+static void evaluate(struct corruption *self)
 {
     struct check *check = &self->check;
     const struct voice *most = loudest(check);
@@ -235,7 +236,7 @@ static void judge(struct corruption *self)
         if (is_confirmed && decided)
             report_confirmed(self, voice, most);
         else if (is_confirmed)
-            tell(check, voice, most, "members' data differ, and none of them has a majority");
+            announce(check, voice, most, "members' data differ, and none of them has a majority");
         else if (odd_count < MEMBERS_MAX)
             odd[odd_count++] = voice->member_id;
     }
@@ -259,7 +260,7 @@ static void check_end(struct corruption *self)
     }
     unsigned comparable = count_comparable(check);
     if (count_agreeing(check, &check->voices[0]) < comparable) {
-        judge(self);
+        evaluate(self);
         return;
     }
     self->suspect_count = 0;

@@ -230,10 +230,10 @@ void event_log_disk(const struct boot *boot, enum core_notice kind,
                   "disk full: no room for the store; rejecting writes until space is freed",
                   LOG_STR("lacks", lack_in(boot->store_parent)), LOG_PROBLEM("disk-full"));
         return;
-    case CORE_LOG_ROOM:
+    case CORE_LOG_SPACE:
         CHRONICLE(CHRONICLE_DISK, LOG_INFO, "there is room for the write-ahead log again");
         return;
-    case CORE_STORE_ROOM:
+    case CORE_STORE_SPACE:
         CHRONICLE(CHRONICLE_DISK, LOG_INFO, "there is room for the store again");
         return;
     case CORE_STORE_FAULT:
@@ -264,7 +264,7 @@ void event_log_snapshot(uint64_t bytes, const char *version)
          LOG_STR("size", size), LOG_STR("storage-version", version));
 }
 
-static void tell_slow_apply(uint64_t took_ns, uint64_t limit_ns, const char *request)
+static void report_slow_apply(uint64_t took_ns, uint64_t limit_ns, const char *request)
 {
     member_metrics_slow_apply();
     LOGW("apply request took too long", LOG_NS("took", (int64_t)took_ns),
@@ -276,7 +276,7 @@ void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index)
 {
     char request[48];
     (void)snprintf(request, sizeof(request), "index:%llu", (unsigned long long)index);
-    tell_slow_apply(took_ns, limit_ns, request);
+    report_slow_apply(took_ns, limit_ns, request);
 }
 
 /* etcd's apply waits for the disk, so scripts and alerts find a slow disk by slow applies. Here the
@@ -284,7 +284,7 @@ void event_log_slow_apply(uint64_t took_ns, uint64_t limit_ns, uint64_t index)
 void event_log_sync(uint64_t took_ns, uint64_t apply_limit_ns)
 {
     if (apply_limit_ns && took_ns > apply_limit_ns)
-        tell_slow_apply(took_ns, apply_limit_ns, "wal:fdatasync");
+        report_slow_apply(took_ns, apply_limit_ns, "wal:fdatasync");
     if (took_ns > SLOW_SYNC_NS)
         LOGW("slow fdatasync", LOG_NS("took", (int64_t)took_ns),
              LOG_NS("expected-duration", SLOW_SYNC_NS), LOG_PROBLEM("slow-disk"));

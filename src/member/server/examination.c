@@ -3,7 +3,7 @@
 #include "api/examine.h"
 #include "base/crc.h"
 #include "base/log.h"
-#include "server/member_chart.h"
+#include "server/member_report.h"
 #include "state/v2_account.h"
 
 #define DIFFERENCES_BYTES_MAX 2048
@@ -13,35 +13,35 @@ static void report_health(void *ctx, const struct replica_view *view, struct are
                           Coraclepb__HealthResponse *health)
 {
     const struct examination *self = ctx;
-    Doctorpb__Chart *chart = member_chart_new_brief(self->config, self->tls, arena);
-    member_chart_add_view(chart, view, arena);
-    health->problems = chart->problems;
-    health->n_problems = chart->n_problems;
-    health->connected_ids = ARENA_ARRAY(arena, uint64_t, chart->n_members);
-    for (size_t i = 0; i < chart->n_members; i++)
-        if (chart->members[i]->id != view->member_id && !chart->members[i]->is_unreachable)
-            health->connected_ids[health->n_connected_ids++] = chart->members[i]->id;
+    Doctorpb__Chart *report = member_report_new_brief(self->config, self->tls, arena);
+    member_report_add_view(report, view, arena);
+    health->problems = report->problems;
+    health->n_problems = report->n_problems;
+    health->connected_ids = ARENA_ARRAY(arena, uint64_t, report->n_members);
+    for (size_t i = 0; i < report->n_members; i++)
+        if (report->members[i]->id != view->member_id && !report->members[i]->is_unreachable)
+            health->connected_ids[health->n_connected_ids++] = report->members[i]->id;
 }
 
 static Doctorpb__Chart *describe(void *ctx, struct arena *arena)
 {
     struct examination *self = ctx;
     char origin[ORIGIN_TEXT_BYTES], history[HISTORY_TEXT_BYTES];
-    Doctorpb__Chart *chart = member_chart_new(self->config, self->jwt, self->tls, arena);
+    Doctorpb__Chart *report = member_report_new(self->config, self->jwt, self->tls, arena);
     const struct replica_view *view = replica_view_get(self->life->replica);
-    member_chart_add_view(chart, view, arena);
-    chart->has_v2_users = v2_auth_enabled(view->mvcc);
-    chart->origin =
-        chart_text(arena, origin_format(peers_origin(self->life->bridge.peers), origin));
-    chart->history =
-        chart_text(arena, history_format(replica_history(self->life->replica), history));
-    return chart;
+    member_report_add_view(report, view, arena);
+    report->has_v2_users = v2_auth_enabled(view->mvcc);
+    report->origin =
+        report_text(arena, origin_format(peers_origin(self->life->bridge.peers), origin));
+    report->history =
+        report_text(arena, history_format(replica_history(self->life->replica), history));
+    return report;
 }
 
-static void add_disks(void *ctx, Doctorpb__Chart *chart, struct arena *arena)
+static void add_disks(void *ctx, Doctorpb__Chart *report, struct arena *arena)
 {
     const struct examination *self = ctx;
-    member_chart_add_disks(chart, self->config, arena);
+    member_report_add_disks(report, self->config, arena);
 }
 
 /* ── Settings that differ ───────────────────────────────────────────────────────────────────── */
@@ -50,15 +50,15 @@ static void add_disks(void *ctx, Doctorpb__Chart *chart, struct arena *arena)
 static bool is_news(struct examination *self, uint64_t member_id, struct bytes text)
 {
     unsigned at = 0;
-    while (at < MEMBERS_MAX && self->told[at].member_id != member_id)
+    while (at < MEMBERS_MAX && self->reported[at].member_id != member_id)
         at++;
     uint32_t checksum = crc32c(0, text);
-    if (at < MEMBERS_MAX && self->told[at].checksum == checksum)
+    if (at < MEMBERS_MAX && self->reported[at].checksum == checksum)
         return false;
     if (at == MEMBERS_MAX)
-        at = self->told_next++ % MEMBERS_MAX;
-    self->told[at].member_id = member_id;
-    self->told[at].checksum = checksum;
+        at = self->reported_next++ % MEMBERS_MAX;
+    self->reported[at].member_id = member_id;
+    self->reported[at].checksum = checksum;
     return true;
 }
 
@@ -68,7 +68,7 @@ static void greeted(void *ctx, const Doctorpb__Chart *own, const Doctorpb__Chart
     struct buf AUTO(buf_done) text = {.limit = DIFFERENCES_BYTES_MAX};
     for (size_t i = 0; i < own->n_settings; i++) {
         const Doctorpb__Setting *ours = own->settings[i];
-        const char *value = chart_setting(theirs, ours->flag);
+        const char *value = report_setting(theirs, ours->flag);
         if (value && strcmp(value, ours->value) != 0)
             (void)buf_printf(&text, "%s--%s is %s here and %.64s there", text.len ? "; " : "",
                              ours->flag, ours->value, value)
@@ -86,7 +86,7 @@ static void greeted(void *ctx, const Doctorpb__Chart *own, const Doctorpb__Chart
 static void examined(void *question, const struct survey_result *result)
 {
     if (result)
-        examine_question_answer(question, OK, result->charts, result->n_charts);
+        examine_question_answer(question, OK, result->reports, result->n_reports);
     else
         examine_question_answer(question, ERR_AGAIN, NULL, 0);
 }

@@ -18,8 +18,8 @@ struct examination {
     struct {
         uint64_t member_id;
         uint32_t checksum;
-    } told[MEMBERS_MAX];
-    unsigned told_next;
+    } reported[MEMBERS_MAX];
+    unsigned reported_next;
 };
 
 /* Before the fronts run. It must not move, and must outlive the loop's last task. */

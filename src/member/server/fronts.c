@@ -50,8 +50,8 @@ void fronts_init(struct fronts *self, const struct config *config)
     *self = (struct fronts){.apart = wanted > 0, .count = wanted ? wanted : 1};
     heap_policy_fit(resources.memory_bytes, self->count);
     bounds_init(&self->bounds, self->count, resources.memory_bytes);
-    mvcc_range_room_init(&self->sort_room, self->bounds.sort_bytes);
-    bounds_metrics_use(&self->bounds, &self->sort_room);
+    mvcc_sort_budget_init(&self->sort_budget, self->bounds.sort_bytes);
+    bounds_metrics_use(&self->bounds, &self->sort_budget);
 }
 
 /* ── Making ─────────────────────────────────────────────────────────────────────────────────── */
@@ -121,7 +121,7 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .core = store.core,
         .ids = shared->ids,
         .bounds = &self->bounds,
-        .sort_room = &self->sort_room,
+        .sort_budget = &self->sort_budget,
         .cluster_id = shared->cluster_id,
         .member_id = shared->member_id,
         .max_request_bytes = config->max_request_bytes,
@@ -139,7 +139,7 @@ static err make_front(struct fronts *self, const struct fronts_config *shared, u
         .workers = store.workers,
         .readers = store.readers,
         .quota_bytes = config_quota_bytes(config),
-        .waits_for_room = config_waits_for_room(config),
+        .waits_for_space = config_waits_for_space(config),
         .watch_progress_ms = watch_progress_ms(config),
         .seed = shared->seed + index,
         .identity = *shared->identity,
@@ -250,7 +250,7 @@ static void front_order_run(struct io_task *task)
     free(self);
 }
 
-void fronts_tell(struct fronts *self, void (*what)(struct front *front))
+void fronts_notify(struct fronts *self, void (*what)(struct front *front))
 {
     CHECK(!self->stopped);
     for (unsigned i = 0; i < self->count; i++) {
@@ -314,7 +314,7 @@ err fronts_enter_store(struct fronts *self, const struct front_store *store)
 
 void fronts_stop(struct fronts *self)
 {
-    fronts_tell(self, front_end_streams);
+    fronts_notify(self, front_end_streams);
     self->stopped = true;
     join_threads(self);
 }

@@ -33,7 +33,7 @@ struct fronts {
     struct trace_export *traces; /* NULL: tracing is off */
     const char **cors, **hosts, **own_hosts;
     struct bounds bounds;
-    struct mvcc_range_room sort_room;
+    struct mvcc_sort_budget sort_budget;
 };
 
 /* What all of them share; borrowed until fronts_free. */
@@ -59,7 +59,7 @@ void fronts_accept(struct fronts *self, int fd, struct tls_session *session, enu
 void fronts_wake(struct fronts *self);
 void fronts_view_changed(struct fronts *self, const struct replica_view *view);
 /* Runs `what` for each front, on that front's thread. */
-void fronts_tell(struct fronts *self, void (*what)(struct front *front));
+void fronts_notify(struct fronts *self, void (*what)(struct front *front));
 /* As front_is_drained, for all. */
 bool fronts_are_drained(const struct fronts *self);
 

@@ -57,7 +57,7 @@ static uint64_t step(struct idle *self, uint64_t now_ms)
     }
     if (replica_drop_caches(self->replica))
         return 1;
-    fronts_tell(self->fronts, self->fronts->apart ? free_spares_and_heap : front_free_spares);
+    fronts_notify(self->fronts, self->fronts->apart ? free_spares_and_heap : front_free_spares);
     self->phase = IDLE_TRIMMING;
     return SETTLE_MS;
 }

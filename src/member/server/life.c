@@ -287,7 +287,7 @@ void life_start(struct life *self, struct front_inbox *const *fronts)
                     state_members(self->boot.store.state));
     event_log_opened(&self->boot);
     if (self->boot.evidence)
-        repair_tell_done(self->boot.evidence);
+        repair_report_done(self->boot.evidence);
     core_members_changed(self);
     plain_passwords_start(&self->plain_passwords, self->boot.store.state, self->config.loop);
     history_writer_start(&self->history_writer, &self->boot, &self->boot_config, self->config.loop);

@@ -10,7 +10,7 @@
 #include "config/config.h"
 #include "credentials/token_options.h"
 #include "datadir/founding.h"
-#include "peer/chart.h"
+#include "peer/report.h"
 #include "server/memory_limit.h"
 
 #include <sys/param.h>
@@ -41,7 +41,7 @@ static unsigned founder_wait_ms(const struct config *config)
 {
     const struct url_list *urls = &config->advertise_peer_urls;
     for (size_t i = 0; i < urls->count; i++)
-        if (chart_url_scope(urls->items[i].text) == CHART_SCOPE_NETWORK)
+        if (report_url_scope(urls->items[i].text) == REPORT_SCOPE_NETWORK)
             return FOUNDER_WAIT_HEARTBEATS * (unsigned)config->heartbeat_interval_ms;
     return 0;
 }
@@ -128,7 +128,7 @@ err life_settings_init(struct life_settings *self, const struct config *config,
         .revisions = revisions,
         .quota_percent = (unsigned)config->auto_compaction_at_quota,
         .quota_bytes = config_quota_bytes(config),
-        .waits_for_room = config_waits_for_room(config),
+        .waits_for_space = config_waits_for_space(config),
         .keep_ms = ((uint64_t)config->auto_compaction_keep_ns + NS_PER_MS - 1) / NS_PER_MS};
     self->scrub_interval_ms = (uint64_t)(config->scrub_interval_ns / NS_PER_MS);
     self->peers = peers_of(config, &self->arena);

@@ -241,7 +241,7 @@ err listeners_add_member(struct listeners *self, const struct config *config, en
     return e;
 }
 
-/* Half of the cores at most, so that a flood of handshakes leaves room for requests. */
+/* Half of the cores at most, so that a flood of handshakes leaves space for requests. */
 static unsigned client_handshake_threads(void)
 {
     unsigned half = io_resources_read().cpus / 2;

@@ -51,11 +51,11 @@
 /* A member that has applied its own removal keeps running until a peer tells it that it is removed.
  * Peers that do not know yet that the removal is committed still count it as a voter, and may lack
  * a quorum without it; its answers to their vote requests tell them the commit index. If no peer
- * ever tells it, it stops after LEAVE_MS. Once told, it stays for LEAVE_TOLD_MS, to answer a
- * request whose entry may still be on its way to the disk. */
-#define LEAVE_MS      300000
-#define LEAVE_TOLD_MS 200
-#define LEAVE_LATE_MS 200
+ * ever tells it, it stops after LEAVE_MS. Once notified, it stays for LEAVE_REPORTED_MS, to answer
+ * a request whose entry may still be on its way to the disk. */
+#define LEAVE_MS          300000
+#define LEAVE_REPORTED_MS 200
+#define LEAVE_LATE_MS     200
 
 /* All of it lasts for the whole process, except `life`. */
 struct member_run {
@@ -89,7 +89,7 @@ struct member_run {
     bool restarts;             /* after the stop, for a repair */
     uint64_t stop_deadline_ms; /* of the present step */
     uint64_t leave_at_ms;      /* it was removed from the cluster; 0: it was not */
-    bool was_told_removed, was_forced_out;
+    bool knows_removal, was_forced_out;
 };
 
 /* ── Members ────────────────────────────────────────────────────────────────────────────────── */
@@ -119,15 +119,15 @@ static void record_forced_out(struct member_run *self)
              LOG_STR("dir", dir), LOG_ERR(e), LOG_PROBLEM("forced-out"));
 }
 
-static void told_removed(void *ctx, bool by_force)
+static void learn_removal(void *ctx, bool by_force)
 {
     struct member_run *self = ctx;
-    self->was_told_removed = true;
+    self->knows_removal = true;
     if (by_force && !self->was_forced_out)
         record_forced_out(self);
     self->was_forced_out |= by_force;
-    replica_told_removed(self->life->replica, io_loop_now_ms(self->loop));
-    leave(self, LEAVE_TOLD_MS);
+    replica_learn_removal(self->life->replica, io_loop_now_ms(self->loop));
+    leave(self, LEAVE_REPORTED_MS);
 }
 
 /* ── Views ───────────────────────────────────────────────────────────────────────────────────── */
@@ -148,8 +148,8 @@ static enum start_progress progress_of(const struct member_run *self,
     return view->leader_id && view->has_caught_up ? PROGRESS_STARTED : PROGRESS_SERVES;
 }
 
-static void tell_supervisor(struct member_run *self, const struct replica_view *view,
-                            enum start_progress progress, uint64_t now_ms)
+static void notify_supervisor(struct member_run *self, const struct replica_view *view,
+                              enum start_progress progress, uint64_t now_ms)
 {
     if (self->stopping || !supervisor_listens(&self->supervisor))
         return;
@@ -193,7 +193,7 @@ static void view_changed(void *ctx)
         log_largest_prefixes(self);
     replacer_view_changed(&self->replacer);
     enum start_progress progress = progress_of(self, view);
-    tell_supervisor(self, view, progress, now_ms);
+    notify_supervisor(self, view, progress, now_ms);
     if (progress == PROGRESS_STARTED)
         container_health_serves(&self->container_health);
     if (self->watch.ready != was_ready) {
@@ -301,7 +301,7 @@ static void end_drain(struct member_run *self, uint64_t now_ms)
 static bool can_finish_calls(const struct member_run *self, uint64_t now_ms)
 {
     const struct replica_view *view = replica_view_get(self->life->replica);
-    return !self->was_told_removed && !view->log_stalled &&
+    return !self->knows_removal && !view->log_stalled &&
            (view->leader_id ||
             now_ms < view->leaderless_since_ms + self->config->election_timeout_ms);
 }
@@ -310,7 +310,7 @@ static void stop_timer_fired(void *ctx)
 {
     struct member_run *self = ctx;
     uint64_t now_ms = io_loop_now_ms(self->loop);
-    fronts_tell(&self->fronts, front_check_drained);
+    fronts_notify(&self->fronts, front_check_drained);
     bool is_late = now_ms >= self->stop_deadline_ms, is_quiet = fronts_are_drained(&self->fronts);
     if (!self->drained) {
         if (is_late || is_quiet || !can_finish_calls(self, now_ms))
@@ -330,7 +330,7 @@ static void begin_stop(struct member_run *self)
     LOGI("closing etcd server", LOG_STR("name", self->config->name),
          LOG_STR("data-dir", self->config->data_dir));
     listeners_close(&self->listeners);
-    fronts_tell(&self->fronts, front_shutdown);
+    fronts_notify(&self->fronts, front_shutdown);
     replica_resign(self->life->replica, now_ms);
     core_wake(self->life->core);
     self->stop_deadline_ms = now_ms + DRAIN_MS;
@@ -495,7 +495,7 @@ static err make_life(struct member_run *self)
                                      .view_changed = view_changed,
                                      .installed = core_installed,
                                      .stopped = core_has_stopped,
-                                     .removed = told_removed,
+                                     .removed = learn_removal,
                                      .lost_entries = lost_entries,
                                      .log_damaged = log_damaged,
                                      .reads_recovered = reads_recovered,

@@ -22,7 +22,7 @@ server_src = files(
   'listeners.c',
   'lone_monitor.c',
   'member.c',
-  'member_chart.c',
+  'member_report.c',
   'member_files.c',
   'member_log.c',
   'member_metrics.c',

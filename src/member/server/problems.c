@@ -20,7 +20,7 @@
 #define RENEW     "Replace the file; no member needs a restart."
 
 /* Scripts rely on kinds and rules. A member has one problem of a kind for all of its troubles in
- * that row. Rows without troubles follow from the facts of a chart. */
+ * that row. Rows without troubles follow from the facts of a report. */
 static const struct row {
     const char *kind;
     Doctorpb__Problem__Severity severity;
@@ -97,9 +97,9 @@ unsigned problem_troubles(const Doctorpb__Problem *problem)
     return row && troubles_imply(row->trouble, NOT_HEALTHY) ? row->trouble : TROUBLE_BEHIND;
 }
 
-/* Whose problems are being added to the chart. */
+/* Whose problems are being added to the report. */
 struct subject {
-    Doctorpb__Chart *chart;
+    Doctorpb__Chart *report;
     struct arena *arena;
     uint64_t id;
     const char *name;
@@ -109,15 +109,15 @@ static Doctorpb__Problem *add(const struct subject *self, const char *kind, cons
 {
     const struct row *row = row_of(kind);
     CHECK(row);
-    Doctorpb__Problem *problem = CHART_NEW(self->arena, Problem, problem);
-    problem->kind = chart_text(self->arena, kind);
+    Doctorpb__Problem *problem = REPORT_NEW(self->arena, Problem, problem);
+    problem->kind = report_text(self->arena, kind);
     problem->severity = row->severity;
     problem->member_id = self->id;
-    problem->name = chart_text(self->arena, self->name);
-    problem->text = chart_text(self->arena, text);
-    problem->remedy = chart_text(self->arena, row->remedy);
-    problem->rule = chart_text(self->arena, row->rule);
-    CHART_ADD(self->arena, self->chart, problems, problem);
+    problem->name = report_text(self->arena, self->name);
+    problem->text = report_text(self->arena, text);
+    problem->remedy = report_text(self->arena, row->remedy);
+    problem->rule = report_text(self->arena, row->rule);
+    REPORT_ADD(self->arena, self->report, problems, problem);
     return problem;
 }
 #define ADD(self, kind, ...) add((self), (kind), arena_printf((self)->arena, __VA_ARGS__))
@@ -129,7 +129,7 @@ static void add_troubles(const struct subject *self, unsigned troubles)
         troubles = TROUBLE_SPLIT_BRAIN;
     if (troubles & TROUBLE_DISK_FULL)
         troubles &= ~(unsigned)(TROUBLE_LOG_STALLED | TROUBLE_STORE_STALLED | TROUBLE_STORE_HUNG);
-    if (self->chart->is_leaderless || troubles_imply(troubles, CANNOT_STORE))
+    if (self->report->is_leaderless || troubles_imply(troubles, CANNOT_STORE))
         troubles &= ~(unsigned)(TROUBLE_BEHIND | TROUBLE_LAGS | TROUBLE_UNREPORTED);
     for (const struct row *row = rows; row < rows + ROW_COUNT; row++) {
         unsigned found = troubles & (row->trouble | row->variants);
@@ -139,13 +139,13 @@ static void add_troubles(const struct subject *self, unsigned troubles)
     }
 }
 
-static void add_quota(const struct subject *self, const Doctorpb__Chart *chart)
+static void add_quota(const struct subject *self, const Doctorpb__Chart *report)
 {
-    double percent = 100.0 * (double)chart->used_bytes / (double)chart->quota_bytes;
-    double pinned_percent = 100.0 * (double)chart->pinned_bytes / (double)chart->quota_bytes;
+    double percent = 100.0 * (double)report->used_bytes / (double)report->quota_bytes;
+    double pinned_percent = 100.0 * (double)report->pinned_bytes / (double)report->quota_bytes;
     if (percent > QUOTA_PERCENT_MAX) {
         Doctorpb__Problem *problem = ADD(self, "quota", "has used %.0f %% of its quota", percent);
-        if (chart->live_bytes > 0 && chart->live_bytes < chart->used_bytes / 2)
+        if (report->live_bytes > 0 && report->live_bytes < report->used_bytes / 2)
             problem->remedy = "Most of that is history: compact, or keep less of it.";
     }
     if (pinned_percent > PINNED_PERCENT_MAX)
@@ -170,48 +170,48 @@ static void add_certificate(const struct subject *self, const Doctorpb__Certific
             "a certificate in --%s %s", certificate->flag, expiry_text(left_s, self->arena));
 }
 
-void problems_add_client(Doctorpb__Chart *chart, const struct tls_late_client *client,
+void problems_add_client(Doctorpb__Chart *report, const struct tls_late_client *client,
                          int64_t now_s, struct arena *arena)
 {
-    const struct subject cluster = {chart, arena, 0, ""};
+    const struct subject cluster = {report, arena, 0, ""};
     ADD(&cluster, "client-certificate", "the certificate of the client \"%s\"%s%s %s",
         client->subject.text, client->ip.text[0] ? " at " : "", client->ip.text,
         expiry_text(client->expiry.at_s - now_s, arena));
 }
 
-void problems_add_own(Doctorpb__Chart *chart, unsigned troubles, struct arena *arena)
+void problems_add_own(Doctorpb__Chart *report, unsigned troubles, struct arena *arena)
 {
-    const struct subject own = {chart, arena, chart->member_id, chart->name};
-    const struct subject cluster = {chart, arena, 0, ""};
-    chart->lists_problems = true;
-    add_troubles(&own, troubles | (chart->is_leaderless ? TROUBLE_NO_LEADER : 0));
-    for (size_t i = 0; i < chart->n_alarms; i++) {
-        const char *alarm = chart->alarms[i];
+    const struct subject own = {report, arena, report->member_id, report->name};
+    const struct subject cluster = {report, arena, 0, ""};
+    report->lists_problems = true;
+    add_troubles(&own, troubles | (report->is_leaderless ? TROUBLE_NO_LEADER : 0));
+    for (size_t i = 0; i < report->n_alarms; i++) {
+        const char *alarm = report->alarms[i];
         size_t first = 0;
-        while (strcmp(chart->alarms[first], alarm) != 0)
+        while (strcmp(report->alarms[first], alarm) != 0)
             first++;
         if (first == i)
             ADD(&cluster, strcmp(alarm, "NOSPACE") == 0 ? "no-space" : "alarm",
                 "the alarm %s is raised", alarm);
     }
-    if (chart->quota_bytes > 0)
-        add_quota(&own, chart);
-    if (chart->has_endless_retention)
+    if (report->quota_bytes > 0)
+        add_quota(&own, report);
+    if (report->has_endless_retention)
         add(&own, "retention",
             "has an --auto-compaction-retention that is too long to take effect");
-    for (size_t i = 0; i < chart->n_certificates; i++)
-        add_certificate(&own, chart->certificates[i]);
-    if (chart->refuses_tls_files)
+    for (size_t i = 0; i < report->n_certificates; i++)
+        add_certificate(&own, report->certificates[i]);
+    if (report->refuses_tls_files)
         add(&own, "tls-files", "cannot use its new TLS files, and may not start again");
-    if (chart->idle_guards)
+    if (report->idle_guards)
         ADD(&own, "security-setting", "has %" PRIu32 " security setting%s without effect",
-            chart->idle_guards, chart->idle_guards == 1 ? "" : "s");
+            report->idle_guards, report->idle_guards == 1 ? "" : "s");
 }
 
-void problems_add_memory(Doctorpb__Chart *chart, int64_t store_bytes, uint64_t cache_bytes,
+void problems_add_memory(Doctorpb__Chart *report, int64_t store_bytes, uint64_t cache_bytes,
                          struct arena *arena)
 {
-    const struct subject own = {chart, arena, chart->member_id, chart->name};
+    const struct subject own = {report, arena, report->member_id, report->name};
     if (store_bytes > (int64_t)cache_bytes)
         ADD(&own, "memory", "has a store of %.0f MB, but memory to cache only %.0f MB",
             (double)store_bytes / 1e6, (double)cache_bytes / 1e6);
@@ -222,10 +222,10 @@ static const char *limit_text(uint64_t bytes, struct arena *arena)
     return bytes == UINT64_MAX ? "none" : arena_printf(arena, "%" PRIu64 " MiB", bytes >> 20);
 }
 
-void problems_add_memory_limit(Doctorpb__Chart *chart, uint64_t start_bytes, uint64_t now_bytes,
+void problems_add_memory_limit(Doctorpb__Chart *report, uint64_t start_bytes, uint64_t now_bytes,
                                struct arena *arena)
 {
-    const struct subject own = {chart, arena, chart->member_id, chart->name};
+    const struct subject own = {report, arena, report->member_id, report->name};
     if (now_bytes >> 20 != start_bytes >> 20)
         ADD(&own, "memory-limit", "has had its memory limit changed from %s to %s, %s",
             limit_text(start_bytes, arena), limit_text(now_bytes, arena),
@@ -233,18 +233,18 @@ void problems_add_memory_limit(Doctorpb__Chart *chart, uint64_t start_bytes, uin
                                     : "but gives its clients no more");
 }
 
-void problems_add_other_cluster(Doctorpb__Chart *chart, uint64_t cluster_id, const char *urls,
+void problems_add_other_cluster(Doctorpb__Chart *report, uint64_t cluster_id, const char *urls,
                                 struct arena *arena)
 {
-    const struct subject own = {chart, arena, chart->member_id, chart->name};
+    const struct subject own = {report, arena, report->member_id, report->name};
     ADD(&own, "other-cluster", "is called by a member of the cluster %" PRIx64 "%s%s", cluster_id,
         urls[0] ? " at " : "", urls);
 }
 
-void problems_add_peer(Doctorpb__Chart *chart, const Doctorpb__Member *peer, unsigned troubles,
+void problems_add_peer(Doctorpb__Chart *report, const Doctorpb__Member *peer, unsigned troubles,
                        int64_t clock_offset_ns, struct arena *arena)
 {
-    const struct subject other = {chart, arena, peer->id, chart_member_name(peer, arena)};
+    const struct subject other = {report, arena, peer->id, report_member_name(peer, arena)};
     double offset_s = (double)clock_offset_ns / (clock_offset_ns < 0 ? -1e9 : 1e9);
     add_troubles(&other, troubles);
     if (offset_s > CLOCK_OFFSET_S_MAX)

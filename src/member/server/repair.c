@@ -76,11 +76,11 @@ uint64_t repair_disk_need(const struct replica_view *view)
                              !fitness_summary().all_stream);
 }
 
-bool repair_lacks_room(const struct io_fs *fs, const char *path, uint64_t bytes)
+bool repair_lacks_space(const struct io_fs *fs, const char *path, uint64_t bytes)
 {
-    uint64_t room_bytes = UINT64_MAX;
-    (void)io_dir_free_room(fs, path, &room_bytes);
-    return room_bytes < bytes;
+    uint64_t space_bytes = UINT64_MAX;
+    (void)io_dir_free_space(fs, path, &space_bytes);
+    return space_bytes < bytes;
 }
 
 /* The mark comes first. After a crash between the two, the record alone would delay the repair. */
@@ -114,7 +114,7 @@ static const char *obstacle_of(const struct repair *self)
         repair_record_wait_s(config->fs, config->data_dir, wall_s(self)))
         return "its last repair began less than an hour ago";
     uint64_t need = repair_disk_need(replica_view_get(self->replica));
-    if (repair_lacks_room(config->fs, config->store_dir, need))
+    if (repair_lacks_space(config->fs, config->store_dir, need))
         return "its disk lacks the space for a second store";
     return NULL;
 }
@@ -141,7 +141,7 @@ static void review(struct repair *self)
     CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "this member's files are intact again");
 }
 
-static void tell_mended(const char *message, const struct revlog_fault *fault)
+static void report_mended(const char *message, const struct revlog_fault *fault)
 {
     metric_add(&mended, 1);
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, message, LOG_STR("file", fault->file),
@@ -154,8 +154,8 @@ static void drop_log(struct repair *self)
     replica_release_early(self->replica, index);
     if (index)
         return;
-    tell_mended("dropped the damaged part of the write-ahead log; check the disk",
-                &self->log_fault);
+    report_mended("dropped the damaged part of the write-ahead log; check the disk",
+                  &self->log_fault);
     self->log_state = LOG_INTACT;
     review(self);
 }
@@ -271,7 +271,7 @@ void repair_note_slice(struct repair *self, const struct io_scrub_report *report
         return;
     }
     if (report->is_mended) {
-        tell_mended("mended a damaged file of the store from memory; check the disk", &fault);
+        report_mended("mended a damaged file of the store from memory; check the disk", &fault);
     } else if (fault.file[0]) {
         self->store_has_finding = self->round_has_finding = true;
         revlog_note_finding(self->store, &fault);
@@ -299,7 +299,7 @@ void repair_note_round(struct repair *self)
     CHRONICLE(CHRONICLE_REPAIR, LOG_INFO, "the store is sound, and is kept");
 }
 
-void repair_tell_done(const char *evidence)
+void repair_report_done(const char *evidence)
 {
     metric_add(&stores, 1);
     CHRONICLE(CHRONICLE_REPAIR, LOG_WARN, "replaced the damaged store; check the disk",

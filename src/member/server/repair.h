@@ -8,7 +8,7 @@
  *  3. The other voters can be a quorum.
  *  4. No alarm CORRUPT is raised.
  *  5. Its last repair began an hour ago or more, or this is still that repair.
- *  6. The disk has room for the snapshot and the new store beside the old one.
+ *  6. The disk has space for the snapshot and the new store beside the old one.
  *  7. The store is marked and the repair recorded, so that the evidence and the hour last.
  *
  * A damaged log needs no other member's files, because term and vote are in memory. The log goes on
@@ -57,7 +57,7 @@ struct repair {
     struct revlog_fault log_fault;
     enum { LOG_UNCHECKED, LOG_IN_CHECK, LOG_CHECKED } log_check;
     enum files_state files;
-    const char *obstacle; /* as last told */
+    const char *obstacle; /* as last reported */
     uint64_t look_ms;
 };
 
@@ -79,6 +79,6 @@ void repair_note_slice(struct repair *self, const struct io_scrub_report *report
 void repair_note_round(struct repair *self);
 /* The free disk space that this member needs to receive a store like its own. Thread: any. */
 uint64_t repair_disk_need(const struct replica_view *view);
-bool repair_lacks_room(const struct io_fs *fs, const char *path, uint64_t bytes);
+bool repair_lacks_space(const struct io_fs *fs, const char *path, uint64_t bytes);
 /* This life has begun with a store that replaces the damaged one, which is kept in `evidence`. */
-void repair_tell_done(const char *evidence);
+void repair_report_done(const char *evidence);

@@ -139,11 +139,11 @@ static bool shows_certificate(const struct config *config)
 }
 
 /* The old files stay where they are. */
-static bool lacks_room(const struct replacer_config *config, const struct replica_view *view)
+static bool lacks_space(const struct replacer_config *config, const struct replica_view *view)
 {
     const char *data_dir = config->config->data_dir, *wal_dir = config->config->wal_dir;
-    return repair_lacks_room(config->fs, data_dir, repair_disk_need(view) + FRESH_BYTES) ||
-           (wal_dir[0] && repair_lacks_room(config->fs, wal_dir, FRESH_BYTES));
+    return repair_lacks_space(config->fs, data_dir, repair_disk_need(view) + FRESH_BYTES) ||
+           (wal_dir[0] && repair_lacks_space(config->fs, wal_dir, FRESH_BYTES));
 }
 
 /* Why a stop now would only cost the cluster a member; NULL if it would not. */
@@ -155,7 +155,7 @@ static const char *obstacle_of(const struct replacer *self)
         return "this member has repaired itself less than an hour ago";
     if (replica_view_get(replica)->auth.enabled && !shows_certificate(config->config))
         return err_text(ERR_PEER_UNCERTIFIED);
-    if (lacks_room(config, replica_view_get(replica)))
+    if (lacks_space(config, replica_view_get(replica)))
         return "its disk lacks the space for a new log and a second store";
     err e = replica_check_replaceable(replica);
     if (e.code)

@@ -270,7 +270,7 @@ static err write_begin(struct incoming *self, struct bytes *piece)
 {
     bool is_stream = snapshot_stream_begins(*piece, &self->build.expected_bytes);
     uint64_t free_bytes = 0;
-    (void)io_dir_free_room(self->build.fs, self->build.parent, &free_bytes);
+    (void)io_dir_free_space(self->build.fs, self->build.parent, &free_bytes);
     self->slack_mib = (int64_t)(free_bytes >> 20) - (int64_t)(self->build.expected_bytes >> 20);
     if (self->slack_mib < self->slack_mib_min)
         return ERR_DISK_FULL;

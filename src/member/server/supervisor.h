@@ -44,7 +44,7 @@ struct supervisor {
     uint64_t begin_ms;
     uint64_t serving_since_ms; /* 0: not yet */
     bool ready;
-    char status[SUPERVISOR_STATUS_MAX]; /* as last told */
+    char status[SUPERVISOR_STATUS_MAX]; /* as last reported */
 
     pthread_t thread;
     bool thread_runs;

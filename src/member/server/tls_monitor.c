@@ -28,7 +28,7 @@ static struct metric rejected[TLS_SIDES] = {BY_SIDE("coracle_tls_rejected_connec
 static const char *const side_names[TLS_SIDES] = {"client", "peer"};
 
 /* What has been logged of a group of files. */
-struct told {
+struct reported {
     uint64_t loads, changes;
     uint64_t faulty_polls; /* in a row, of the same files */
     int64_t next_warning_s;
@@ -37,7 +37,7 @@ struct told {
 struct tls_monitor {
     struct tls_monitor_config config;
     struct tls_context *context;
-    struct told told[TLS_GROUPS];
+    struct reported reported[TLS_GROUPS];
     int64_t next_renewal_s, next_client_warning_s;
     pthread_t thread;
     sem_t stop;
@@ -71,9 +71,9 @@ static void watch_expiry(struct tls_monitor *self, enum tls_group which,
             LOGW("cannot renew the automatic certificate", LOG_STR("error", reason.text),
                  LOG_PROBLEM("self-signed"));
     }
-    if (!tls_expiry_is_near(expiry, now_s) || now_s < self->told[which].next_warning_s)
+    if (!tls_expiry_is_near(expiry, now_s) || now_s < self->reported[which].next_warning_s)
         return;
-    self->told[which].next_warning_s =
+    self->reported[which].next_warning_s =
         now_s + (left_s > 0 && left_s < TLS_DAY_S ? left_s : TLS_DAY_S);
     LOGW(left_s > 0 ? "certificate expires soon" : "certificate has expired",
          LOG_STR("path", status->file), LOG_STR("subject", status->subject),
@@ -86,11 +86,11 @@ static void watch_expiry(struct tls_monitor *self, enum tls_group which,
 static bool poll_group(struct tls_monitor *self, enum tls_group which)
 {
     const char *side = side_names[self->config.side];
-    struct told *told = &self->told[which];
+    struct reported *reported = &self->reported[which];
     struct tls_group_status status;
     tls_context_poll(self->context, which, &status);
-    if (status.loads != told->loads) {
-        if (told->loads > 0)
+    if (status.loads != reported->loads) {
+        if (reported->loads > 0)
             LOGI("reloaded TLS file", LOG_STR("side", side), LOG_STR("path", status.file));
         if (status.key_is_exposed)
             LOGW("all users can read the key file", LOG_STR("path", status.key_file),
@@ -98,18 +98,18 @@ static bool poll_group(struct tls_monitor *self, enum tls_group which)
         if (status.damaged_blocks > 0)
             LOGW("skipped PEM blocks that are cut off or damaged", LOG_STR("path", status.file),
                  LOG_PROBLEM("tls-files"));
-        *told = (struct told){.loads = status.loads};
+        *reported = (struct reported){.loads = status.loads};
     }
-    if (status.changes != told->changes)
-        told->faulty_polls = 0;
-    told->changes = status.changes;
-    told->faulty_polls = status.fault.text[0] ? told->faulty_polls + 1 : 0;
-    if (told->faulty_polls == FAULTY_POLLS_BEFORE_WARNING)
+    if (status.changes != reported->changes)
+        reported->faulty_polls = 0;
+    reported->changes = status.changes;
+    reported->faulty_polls = status.fault.text[0] ? reported->faulty_polls + 1 : 0;
+    if (reported->faulty_polls == FAULTY_POLLS_BEFORE_WARNING)
         LOGW("cannot use the new TLS file; still using the old one", LOG_STR("side", side),
              LOG_STR("error", status.fault.text), LOG_PROBLEM("tls-files"));
     if (status.file && which != TLS_GROUP_CRL)
         watch_expiry(self, which, &status);
-    return told->faulty_polls > 0;
+    return reported->faulty_polls > 0;
 }
 
 /* ---- The other ends ---------------------------------------------------------------------- */

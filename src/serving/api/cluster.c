@@ -2,7 +2,7 @@
  *
  *     add ─ URLs parse, id ─┐
  *     remove, update ───────┼─> core: may it? ─> entry ─> applied here ─> the list as it is then
- *     promote ──────────────┘   (the leader judges; ours waits until the change is seen here)
+ *     promote ──────────────┘   (the leader checks; ours waits until the change is seen here)
  *
  * Requests are checked in the same order as in etcd. */
 #include "api/cluster.h"
@@ -245,7 +245,7 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__member_add_request, etcdserverpb__member_add_response,
                   AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_add,
-     .judged_fresh = true,
+     .checked_fresh = true,
      .refuse = refuse_add,
      .gateway = "/v3/cluster/member/add",
      .keeps = true},
@@ -253,13 +253,13 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__member_remove_request, etcdserverpb__member_remove_response,
                   AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_remove,
-     .judged_fresh = true,
+     .checked_fresh = true,
      .gateway = "/v3/cluster/member/remove"},
     {.name = "MemberUpdate",
      METHOD_TYPES(etcdserverpb__member_update_request, etcdserverpb__member_update_response,
                   AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_update,
-     .judged_fresh = true,
+     .checked_fresh = true,
      .gateway = "/v3/cluster/member/update",
      .keeps = true},
     {.name = "MemberList",
@@ -271,7 +271,7 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__member_promote_request, etcdserverpb__member_promote_response,
                   AUTH_RULE_WHOLE_STORE),
      .run = cluster_member_promote,
-     .judged_once = true,
+     .checked_once = true,
      .gateway = "/v3/cluster/member/promote"},
     {0},
 };

@@ -253,7 +253,7 @@ static void observe_again(struct request *request)
         list_remove(&request->node); /* until it is writable again */
 }
 
-static bool observe_told(struct request *request, const struct watch_event *event, err why)
+static bool observe_reported(struct request *request, const struct watch_event *event, err why)
 {
     struct observer *self = request->data;
     if (!event) {
@@ -289,7 +289,7 @@ static void observe_watch(struct request *request)
         spec.range_end = self->contender.end;
         spec.flags = WATCH_NO_DELETE;
     }
-    err e = watch_local_start(request, &spec, observe_told);
+    err e = watch_local_start(request, &spec, observe_reported);
     if (e.code)
         request_fail(request, e);
 }

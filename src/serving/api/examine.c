@@ -14,7 +14,7 @@ struct examine_question {
     struct request_wait wait;
     struct request *request; /* the front's alone; NULL: it has ended */
     err error;
-    struct buf charts; /* a response without its header */
+    struct buf reports; /* a response without its header */
 };
 
 static struct examine_desk desk;
@@ -45,7 +45,7 @@ static void answer(struct request *request, const struct examine_question *quest
     request_set_header(request, &header, front_view(request->front)->mvcc->revision);
     response.header = &header;
     const struct bytes parts[] = {wire_encode_arena(&response.base, &request->arena),
-                                  buf_bytes(&question->charts)};
+                                  buf_bytes(&question->reports)};
     request_answer(request, parts, 2);
 }
 
@@ -59,17 +59,17 @@ static void come_back(struct io_task *task)
         answer(self->request, self);
         front_guard_leave(front);
     }
-    buf_done(&self->charts);
+    buf_done(&self->reports);
     free(self);
 }
 
-void examine_question_answer(struct examine_question *self, err error, Doctorpb__Chart **charts,
-                             size_t chart_count)
+void examine_question_answer(struct examine_question *self, err error, Doctorpb__Chart **reports,
+                             size_t report_count)
 {
     Coraclepb__ExamineResponse response = CORACLEPB__EXAMINE_RESPONSE__INIT;
-    response.charts = charts;
-    response.n_charts = chart_count;
-    self->error = error.code ? error : wire_encode(&response.base, &self->charts);
+    response.charts = reports;
+    response.n_charts = report_count;
+    self->error = error.code ? error : wire_encode(&response.base, &self->reports);
     self->task.run = come_back;
     io_loop_post(self->front_loop, &self->task);
 }
@@ -96,7 +96,7 @@ void inspect_examine(struct request *request, const ProtobufCMessage *message)
                                       .front_loop = request->front->config.loop,
                                       .wait = {cancel},
                                       .request = request,
-                                      .charts = {.limit = ANSWER_BYTES_MAX}};
+                                      .reports = {.limit = ANSWER_BYTES_MAX}};
     request->wait = &self->wait;
     io_loop_post(desk.loop, &self->task);
 }

@@ -19,9 +19,9 @@ struct examine_desk {
 
 /* Call it before the fronts run. Without a desk the call is Unimplemented. */
 void examine_use_desk(const struct examine_desk *desk);
-/* The charts are borrowed for the call. Thread: the desk's. */
-void examine_question_answer(struct examine_question *self, err error, Doctorpb__Chart **charts,
-                             size_t chart_count);
+/* The reports are borrowed for the call. Thread: the desk's. */
+void examine_question_answer(struct examine_question *self, err error, Doctorpb__Chart **reports,
+                             size_t report_count);
 
 /* The answer to Inspect/Health, without its header. It does not wait for the core. */
 Coraclepb__HealthResponse examine_health(const struct replica_view *view, struct arena *arena);

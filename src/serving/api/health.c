@@ -236,7 +236,7 @@ static const char *check_failure(const struct replica_view *view, enum check_kin
     return NULL;
 }
 
-/* The judge's verdict. It does not decide /readyz: a member whose store has stalled, for one, may
+/* The tracker's verdict. It does not decide /readyz: a member whose store has stalled, for one, may
  * still serve all calls, and a probe that took it away would cause the outage. */
 static err put_verdict(struct buf *body, char mark, const struct replica_view *view)
 {
@@ -395,12 +395,12 @@ static void health_check(struct request *request, const ProtobufCMessage *messag
 struct status_stream {
     struct request *request;
     struct io_timer timer;
-    Grpc__Health__V1__HealthCheckResponse told;
+    Grpc__Health__V1__HealthCheckResponse reported;
 };
 
-static void status_tell(struct status_stream *self)
+static void status_report(struct status_stream *self)
 {
-    struct bytes encoded = wire_encode_arena(&self->told.base, &self->request->arena);
+    struct bytes encoded = wire_encode_arena(&self->reported.base, &self->request->arena);
     request_send(self->request, &encoded, 1);
 }
 
@@ -413,9 +413,9 @@ static void status_poll(void *ctx)
     io_loop_timer_after(front->config.loop, &self->timer, STATUS_POLL_MS);
     front_guard_enter(front);
     Grpc__Health__V1__HealthCheckResponse now = status_of(front);
-    if (now.status != self->told.status) {
-        self->told = now;
-        status_tell(self);
+    if (now.status != self->reported.status) {
+        self->reported = now;
+        status_report(self);
     }
     front_guard_leave(front);
 }
@@ -438,17 +438,17 @@ static void health_watch(struct request *request, const ProtobufCMessage *messag
     }
     struct status_stream *self = calloc(1, sizeof(*self));
     CHECK(self);
-    *self = (struct status_stream){.request = request, .told = status_of(request->front)};
+    *self = (struct status_stream){.request = request, .reported = status_of(request->front)};
     io_timer_init(&self->timer, status_poll, self);
     request->data = self;
     request->release = status_release;
     request->outlives_store = request_outlives_always;
     if (check->service[0])
-        self->told.status =
+        self->reported.status =
             GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN;
     else
         io_loop_timer_after(request->front->config.loop, &self->timer, STATUS_POLL_MS);
-    status_tell(self);
+    status_report(self);
     request_forget_message(request);
 }
 

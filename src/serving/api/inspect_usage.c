@@ -31,7 +31,7 @@ static void measured(void *ctx, err e, struct usage_tally *tally)
     if (request->state == REQUEST_ANSWERED)
         return;
     front_guard_enter(front);
-    /* The walk has seen newer keys than the view by which the caller was judged. */
+    /* The walk has seen newer keys than the view by which the caller was checked. */
     if (err_ok(e))
         e = access_recheck(request, front_view(front));
     if (e.code)

@@ -436,7 +436,7 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__compaction_request, etcdserverpb__compaction_response,
                   AUTH_RULE_ROOT),
      .run = kv_compact,
-     .judged_fresh = true,
+     .checked_fresh = true,
      .gateway = "/v3/kv/compaction",
      .duration_label = "Compaction"},
     {0},

@@ -275,8 +275,8 @@ struct mvcc_range_options kv_range_options(struct front *front,
                                            const Etcdserverpb__RangeRequest *range)
 {
     struct mvcc_range_options options = options_of(range);
-    options.room = front->config.sort_room;
-    options.lacked_room = &front->lacked_sort_room;
+    options.space = front->config.sort_budget;
+    options.lacked_space = &front->lacked_sort_budget;
     return options;
 }
 

@@ -111,7 +111,7 @@ static struct lease_list *list_new(struct request *request, int64_t lease_id)
     return self;
 }
 
-/* Keys are attached to leases while a list is made, so each slice is judged by its own view.
+/* Keys are attached to leases while a list is made, so each slice is checked by its own view.
  * False: the request has failed. */
 static bool may_list(struct request *request, const struct replica_view *view, int64_t lease_id)
 {
@@ -162,8 +162,8 @@ static void put_key(struct buf *out, const struct lease_keys *at)
     CHECK(err_ok(e));
     /* lease_keys_key writes the lease's id before the key, so the key is moved into place. */
     uint8_t *begin = out->data + out->len;
-    uint8_t *room = begin + 2 * VARINT_BYTES_MAX;
-    struct bytes key = lease_keys_key(at, room);
+    uint8_t *scratch = begin + 2 * VARINT_BYTES_MAX;
+    struct bytes key = lease_keys_key(at, scratch);
     uint8_t *end = wire_put_prefix(begin, TTL_ANSWER_FIELD_KEYS, len);
     memmove(end, key.data, key.len);
     out->len += (size_t)(end - begin) + len;
@@ -301,14 +301,14 @@ static const struct method methods[] = {
      METHOD_TYPES(etcdserverpb__lease_grant_request, etcdserverpb__lease_grant_response,
                   AUTH_RULE_IDENTIFIED),
      .run = lease_grant,
-     .judged_once = true,
+     .checked_once = true,
      .gateway = "/v3/lease/grant",
      .duration_label = "LeaseGrant"},
     {.name = "LeaseRevoke",
      METHOD_TYPES(etcdserverpb__lease_revoke_request, etcdserverpb__lease_revoke_response,
                   AUTH_RULE_REVOKE),
      .run = lease_revoke,
-     .judged_once = true,
+     .checked_once = true,
      .gateway = "/v3/lease/revoke",
      .gateway_alias = "/v3/kv/lease/revoke",
      .duration_label = "LeaseRevoke"},

@@ -426,7 +426,7 @@ void lock_queue_later(struct request *request, void (*then)(struct request *requ
 
 static void look(struct request *request);
 
-static bool older_told(struct request *request, const struct watch_event *event, err why)
+static bool older_reported(struct request *request, const struct watch_event *event, err why)
 {
     if (!event && !err_is(why, ERR_COMPACTED)) {
         lock_queue_fail(request, why);
@@ -491,7 +491,7 @@ static void older_found(struct request *request, uint64_t seq)
         e = request_rest(request); /* it may wait for ever */
     }
     if (err_ok(e))
-        e = watch_local_start(request, &spec, older_told);
+        e = watch_local_start(request, &spec, older_reported);
     if (e.code)
         lock_queue_fail(request, e);
 }

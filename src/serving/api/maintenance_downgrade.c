@@ -62,7 +62,7 @@ static void propose(struct request *request, bool enabled, struct cluster_versio
                  answer_after);
 }
 
-static err judge(const struct replica_view *view, struct cluster_version target)
+static err check(const struct replica_view *view, struct cluster_version target)
 {
     const struct cluster_version known_from = {3, 5}; /* older members cannot apply the entry */
     struct cluster_version now = view->version;
@@ -127,7 +127,7 @@ static void validated(struct request *request, const struct replica_reply *reply
     if (err_ok(e))
         e = read_target(asked->version, &target);
     if (err_ok(e))
-        e = judge(front_view(request->front), target);
+        e = check(front_view(request->front), target);
     if (e.code)
         request_fail(request, e);
     else if (asked->action == ETCDSERVERPB__DOWNGRADE_REQUEST__DOWNGRADE_ACTION__ENABLE)

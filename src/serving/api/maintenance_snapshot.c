@@ -78,8 +78,8 @@ struct snapshot_call {
     uint64_t remaining; /* of the file, once measured */
     uint64_t begin_ns;
     bool measured;
-    bool told; /* the start has been logged */
-    bool end;  /* `pages` includes the file's last page */
+    bool reported; /* the start has been logged */
+    bool end;      /* `pages` includes the file's last page */
     bool at_worker;
     err error;
 };
@@ -258,7 +258,7 @@ static bool send_chunk(struct snapshot_call *self)
     return true;
 }
 
-/* The request's job. It queues all chunks that the call has room for, so that they share a system
+/* The request's job. It queues all chunks that the call has space for, so that they share a system
  * call, and the worker makes the next pages meanwhile. Returns false at the end. */
 static bool snapshot_send(struct request *request)
 {
@@ -286,15 +286,15 @@ static void snapshot_came_back(struct snapshot_call *self)
     }
     if (self->request->state == REQUEST_ANSWERED)
         return; /* failed meanwhile: the server stops */
-    /* The worker has fixed a later moment than the one at which the caller was judged. */
-    if (err_ok(self->error) && !self->told)
+    /* The worker has fixed a later moment than the one at which the caller was checked. */
+    if (err_ok(self->error) && !self->reported)
         self->error = access_recheck(self->request, front_view(front));
     if (self->error.code) {
         request_fail(self->request, self->error);
         return;
     }
-    if (self->measured && !self->told) {
-        self->told = true;
+    if (self->measured && !self->reported) {
+        self->reported = true;
         self->remaining = snapshot_source_bytes(self->source);
         front->config.snapshot(self->remaining, snapshot_source_version(self->source));
     }

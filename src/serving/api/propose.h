@@ -6,7 +6,7 @@
 
 /* Proposes canonical bytes as that field of InternalRaftRequest. If the entry would be larger than
  * --max-request-bytes, the request fails instead. If a change of users or roles overtakes the
- * entry, the write is judged anew and proposed again. */
+ * entry, the write is checked anew and proposed again. */
 void propose_body(struct request *request, unsigned field, struct bytes body,
                   request_reply_fn *on_reply);
 /* The same with the request's own message as the body. */

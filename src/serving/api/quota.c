@@ -15,16 +15,16 @@ bool quota_admits(struct request *request, int64_t cost)
     struct front *front = request->front;
     const struct replica_view *view = front_view(front);
     /* A member that declines writes knows only old sizes and alarms, so the core answers. */
-    bool is_judged = cost > 0 && !view->declines;
-    /* Apply would refuse it too, but its entry would use up the log's last room. */
-    if (is_judged && view->disk_full && alarms_has(view->alarms, ALARM_NOSPACE, view->member_id)) {
+    bool is_checked = cost > 0 && !view->declines;
+    /* Apply would refuse it too, but its entry would use up the log's last space. */
+    if (is_checked && view->disk_full && alarms_has(view->alarms, ALARM_NOSPACE, view->member_id)) {
         request_fail(request, ERR_NO_SPACE);
         return false;
     }
-    if (!is_judged || front->config.quota_bytes <= 0 ||
+    if (!is_checked || front->config.quota_bytes <= 0 ||
         view->size_in_use_bytes + view->uncounted_bytes + cost < front->config.quota_bytes ||
-        (front->config.waits_for_room && !alarms_has(view->alarms, ALARM_NOSPACE, 0))) {
-        request->needs_room = cost > 0;
+        (front->config.waits_for_space && !alarms_has(view->alarms, ALARM_NOSPACE, 0))) {
+        request->needs_space = cost > 0;
         return true;
     }
     if (alarms_has(view->alarms, ALARM_NOSPACE, view->member_id)) {

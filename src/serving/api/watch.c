@@ -113,7 +113,7 @@ static const char *refusal_text(err why)
     return err_text(why);
 }
 
-static err judge_again(const struct watch_client *self, const struct mvcc_span *span)
+static err check_again(const struct watch_client *self, const struct mvcc_span *span)
 {
     const struct replica_view *view = front_view(self->request->front);
     if (view->auth_standing.serves_nobody)
@@ -153,7 +153,7 @@ static unsigned check_cost(const struct watch_client *self)
 }
 
 /* Cancels the watchers that are no longer permitted. No event depends on this being quick or
- * complete: each delivery is judged too, and one that is refused starts a review. */
+ * complete: each delivery is checked too, and one that is refused starts a review. */
 static void review_run(struct watch_client *self, unsigned *budget)
 {
     struct watch_hub *hub = self->owner.watch->hub;
@@ -167,7 +167,7 @@ static void review_run(struct watch_client *self, unsigned *budget)
             watch_front_wake(self->owner.watch);
             return;
         }
-        err e = span.key.len ? judge_again(self, &span) : OK;
+        err e = span.key.len ? check_again(self, &span) : OK;
         if (err_is(e, ERR_USER_EMPTY) || access_login_may_help(self->request, e)) {
             self->reviews = false;
             end_for_login(self->request);
@@ -191,7 +191,7 @@ static bool client_deliver(void *owner, const struct watch_delivery *delivery)
     struct watch_front *watch = self->owner.watch;
     if (request->state != REQUEST_OPEN || self->parts || !request_writable(request))
         return false;
-    if (judge_again(self, &delivery->reader.span).code) {
+    if (check_again(self, &delivery->reader.span).code) {
         if (!self->reviews)
             review_begin(&self->owner);
         return false;
@@ -212,8 +212,8 @@ static bool client_deliver(void *owner, const struct watch_delivery *delivery)
         if (may_wait)
             event_queue_add(&request->conn->base);
     }
-    watch->told_responses++;
-    watch->told_events += delivery->count;
+    watch->sent_responses++;
+    watch->sent_events += delivery->count;
     return true;
 }
 
@@ -424,8 +424,8 @@ static void serve_create(struct watch_client *self, const Etcdserverpb__WatchCre
                               .flags = flags_of(create)};
     struct watch_head head = {.revision = current_revision(self), .created = true};
     err e = create->start_revision < 0 ? ERR_COMPACTED : refused; /* in the order of etcd */
-    if (err_ok(e) && !watch_front_has_room(watch_front_of(front), self->owner.stream,
-                                           spec.key.len + spec.range_end.len))
+    if (err_ok(e) && !watch_front_has_space(watch_front_of(front), self->owner.stream,
+                                            spec.key.len + spec.range_end.len))
         e = ERR_REQUEST_TOO_MANY_REQUESTS;
     if (err_ok(e))
         e = watch_create(watch_front_of(front)->hub, self->owner.stream, &spec,

@@ -86,8 +86,8 @@ static size_t share_bytes(struct watch_front *self)
            shared_bound_update(&self->front->config.bounds->watchers, &self->reported_bytes, own);
 }
 
-bool watch_front_has_room(struct watch_front *self, const struct watch_stream *stream,
-                          size_t key_bytes)
+bool watch_front_has_space(struct watch_front *self, const struct watch_stream *stream,
+                           size_t key_bytes)
 {
     const struct shared_bound *bound = &self->front->config.bounds->watchers;
     bool is_modest =
@@ -139,14 +139,14 @@ static bool run_hub(struct watch_front *self, const struct mvcc_view *view, uint
     uint64_t now_ms = io_loop_now_ms(self->front->config.loop);
     bool more;
     self->ran_ms = now_ms;
-    self->told_responses = self->told_events = 0;
+    self->sent_responses = self->sent_events = 0;
     watch_hub_limit_batches(self->hub, rpc_pool_call_unsent_bytes_max(self->front->conns.pool));
     do {
         unsigned budget = RUN_BUDGET;
         more = watch_hub_run(self->hub, view, now_ms, &budget);
     } while (more && !front_slice_over(self->front, begin_ns));
-    if (self->told_responses)
-        watch_metrics_told(clock_mono_ns() - begin_ns, self->told_responses, self->told_events);
+    if (self->sent_responses)
+        watch_metrics_sent(clock_mono_ns() - begin_ns, self->sent_responses, self->sent_events);
     return more;
 }
 

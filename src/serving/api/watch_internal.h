@@ -48,7 +48,7 @@ struct watch_front {
     size_t reported_bytes;       /* to bounds.watchers */
     uint64_t ran_ms;
     uint64_t stale_since_ms; /* this member has got no entries since then; 0: it gets them */
-    uint64_t told_responses, told_events; /* in the run of the hub that goes on */
+    uint64_t sent_responses, sent_events; /* in the run of the hub that goes on */
     uint64_t auth_stamp;                  /* for which auth_changed has been called */
     struct watch_bell bell;
 };
@@ -57,9 +57,9 @@ struct watch_front *watch_front_of(const struct front *front);
 /* Makes the owner's stream. */
 void watch_owner_init(struct watch_owner *self, struct watch_front *watch);
 void watch_owner_done(struct watch_owner *self, struct watch_front *watch);
-/* Whether the watchers of all fronts leave room for another one on this stream. */
-bool watch_front_has_room(struct watch_front *self, const struct watch_stream *stream,
-                          size_t key_bytes);
+/* Whether the watchers of all fronts leave space for another one on this stream. */
+bool watch_front_has_space(struct watch_front *self, const struct watch_stream *stream,
+                           size_t key_bytes);
 /* A pass soon: the hub has got something to do. */
 void watch_front_wake(struct watch_front *self);
 
@@ -86,7 +86,7 @@ struct watch_client {
     uint32_t notify_place;
     uint64_t first_stamp; /* auth_view_stamp when the stream began */
     uint32_t review_place;
-    bool reviews; /* its watchers are being judged again */
+    bool reviews; /* its watchers are being checked again */
     bool notifies;
     bool paused; /* its requests are not read until it takes answers */
 };
@@ -115,4 +115,4 @@ void watch_metrics_count(struct watch_front *self);
 void watch_metrics_took(enum watch_timing what, uint64_t took_ns);
 /* Of a run of the hub: responses with events, which cost too little to be timed one by one. Each
  * counts once, as etcd counts them, with its share of the time. */
-void watch_metrics_told(uint64_t took_ns, uint64_t responses, uint64_t events);
+void watch_metrics_sent(uint64_t took_ns, uint64_t responses, uint64_t events);

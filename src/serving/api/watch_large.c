@@ -74,21 +74,21 @@ static bool show_event(struct large *self, const struct watch_event *event, stru
     struct bytes runs[] = {bytes_of(parts.head, parts.head_len), parts.kv,
                            bytes_of(parts.mid, parts.mid_len), parts.before};
     uint64_t skip = self->shown.offset;
-    bool room = true;
-    for (unsigned i = 0; i < 4 && room; i++)
-        room = put_run(slice, runs[i], &skip, &self->shown.offset);
-    return room;
+    bool fits = true;
+    for (unsigned i = 0; i < 4 && fits; i++)
+        fits = put_run(slice, runs[i], &skip, &self->shown.offset);
+    return fits;
 }
 
 /* The event at the shown place; *ret_found false: the end. An event is read again for each frame,
  * and checking it each time would cost the square of its size. So it is checked for its first frame
  * and for its last, without which the client has no event. */
-static err read_event(struct large *self, const struct mvcc_view *view, size_t room,
+static err read_event(struct large *self, const struct mvcc_view *view, size_t capacity,
                       struct watch_event *ret_event, bool *ret_found)
 {
     struct watch_reader reader = self->reader;
     reader.next = self->shown.next == self->gap_from ? self->gap_to : self->shown.next;
-    if (self->shown.offset > 0 && self->shown.offset + room < self->cut.bytes)
+    if (self->shown.offset > 0 && self->shown.offset + capacity < self->cut.bytes)
         reader.unchecked = self->cut.next - 1;
     *ret_found = false;
     while (!*ret_found && reader.next <= reader.last) {
@@ -108,17 +108,17 @@ static err show(struct large *self, const struct mvcc_view *view, struct rpc_sli
     struct place *at = &self->shown;
     struct bytes head = bytes_of(self->head + at->head, self->head_len - at->head);
     at->head += rpc_slice_put(slice, head);
-    bool room = at->head == self->head_len;
-    while (room && rpc_slice_room(slice) > 0) {
+    bool fits = at->head == self->head_len;
+    while (fits && rpc_slice_capacity(slice) > 0) {
         struct watch_event event;
         bool found;
-        TRY(read_event(self, view, rpc_slice_room(slice), &event, &found));
+        TRY(read_event(self, view, rpc_slice_capacity(slice), &event, &found));
         if (!found)
             return OK;
         push_item(self, event.seq + 1, watch_event_size(&event, event.kv.len, event.before.len));
-        room = show_event(self, &event, slice);
-        at->next = room ? event.seq + 1 : event.seq;
-        if (room)
+        fits = show_event(self, &event, slice);
+        at->next = fits ? event.seq + 1 : event.seq;
+        if (fits)
             at->offset = 0;
         else
             self->cut = self->items[self->item_count - 1];
@@ -185,15 +185,15 @@ static void release(void *ctx)
 
 static const struct rpc_data_source_ops source_ops = {produce, advance, release};
 
-/* Copies the reader's span into `room`. */
-static void keep_span(struct watch_reader *reader, uint8_t *room)
+/* Copies the reader's span into `scratch`. */
+static void keep_span(struct watch_reader *reader, uint8_t *scratch)
 {
     struct mvcc_span *span = &reader->span;
-    memcpy(room, span->key.data, span->key.len);
+    memcpy(scratch, span->key.data, span->key.len);
     if (span->end.len)
-        memcpy(room + span->key.len, span->end.data, span->end.len);
-    span->end = bytes_of(room + span->key.len, span->end.len);
-    span->key = bytes_of(room, span->key.len);
+        memcpy(scratch + span->key.len, span->end.data, span->end.len);
+    span->end = bytes_of(scratch + span->key.len, span->end.len);
+    span->key = bytes_of(scratch, span->key.len);
 }
 
 /* Takes ownership of `keep`. */

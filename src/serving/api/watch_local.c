@@ -21,7 +21,7 @@ void watch_follower_free(struct watch_follower *self)
 
 static void follower_end(struct watch_follower *self, err why)
 {
-    (void)self->ops->told(self->ctx, NULL, why);
+    (void)self->ops->reported(self->ctx, NULL, why);
 }
 
 static bool follower_deliver(void *owner, const struct watch_delivery *delivery)
@@ -38,7 +38,7 @@ static bool follower_deliver(void *owner, const struct watch_delivery *delivery)
             follower_end(self, e);
             return true;
         }
-        if (found && !self->ops->told(self->ctx, &event, OK))
+        if (found && !self->ops->reported(self->ctx, &event, OK))
             return true;
     }
     if (self->ops->delivered)
@@ -115,7 +115,7 @@ struct watch_local {
     struct request_wait wait;
     struct watch_follower *follower;
     struct request *request;
-    watch_local_fn *told;
+    watch_local_fn *reported;
 };
 
 static void local_free(struct watch_local *self)
@@ -130,27 +130,27 @@ static void local_cancel(struct request_wait *wait)
     local_free(LIST_ENTRY(wait, struct watch_local, wait));
 }
 
-static bool local_told(void *ctx, const struct watch_event *event, err why)
+static bool local_sent(void *ctx, const struct watch_event *event, err why)
 {
     struct watch_local *self = ctx;
     struct request *request = self->request;
-    watch_local_fn *told = self->told;
-    if (event && told(request, event, OK))
+    watch_local_fn *reported = self->reported;
+    if (event && reported(request, event, OK))
         return true;
     local_free(self);
     if (!event)
-        (void)told(request, NULL, why);
+        (void)reported(request, NULL, why);
     return false;
 }
 
 err watch_local_start(struct request *request, const struct watch_local_spec *spec,
-                      watch_local_fn *told)
+                      watch_local_fn *reported)
 {
-    static const struct watch_follower_ops ops = {.told = local_told};
+    static const struct watch_follower_ops ops = {.reported = local_sent};
     CHECK(!request->wait);
     struct watch_local *self = malloc(sizeof(*self));
     CHECK(self);
-    *self = (struct watch_local){.wait = {local_cancel}, .request = request, .told = told};
+    *self = (struct watch_local){.wait = {local_cancel}, .request = request, .reported = reported};
     err e = watch_follower_new(request, spec, &ops, self, &self->follower);
     if (e.code)
         free(self);

@@ -1,6 +1,6 @@
 /* Lets a request wait for changes of keys, as locks and elections do.
  *
- *     watch_local_start ──> told(event) ─┬─ returns true ──> told(next event) …
+ *     watch_local_start ──> on_change(event) ─┬─ returns true ──> on_change(next event) …
  *                                        └─ returns false ─> the watch is freed
  *
  * Events come in order and once each, from `revision` on, even if that lies in the past. None comes
@@ -25,7 +25,7 @@ typedef bool watch_local_fn(struct request *request, const struct watch_event *e
 
 /* Fails: as watch_create. */
 err watch_local_start(struct request *request, const struct watch_local_spec *spec,
-                      watch_local_fn *told);
+                      watch_local_fn *reported);
 
 /* The same watch for an owner that is not one request, so that many requests can share it. */
 struct watch_follower;
@@ -34,7 +34,7 @@ struct watch_follower;
 struct watch_follower_ops {
     /* Returns false if it has freed the follower. It must do so if event is NULL, as for
      * watch_local_fn. */
-    bool (*told)(void *ctx, const struct watch_event *event, err why);
+    bool (*reported)(void *ctx, const struct watch_event *event, err why);
     /* Follows the last event of one or more whole revisions. May be NULL. */
     void (*delivered)(void *ctx);
 };

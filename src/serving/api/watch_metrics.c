@@ -67,7 +67,7 @@ void watch_metrics_took(enum watch_timing what, uint64_t took_ns)
     metric_observe_ns(what == WATCH_TIMING_CONTROL ? &of_control : &of_progress, took_ns);
 }
 
-void watch_metrics_told(uint64_t took_ns, uint64_t responses, uint64_t event_count)
+void watch_metrics_sent(uint64_t took_ns, uint64_t responses, uint64_t event_count)
 {
     metric_observe_many_ns(&of_events, took_ns, responses);
     if (event_count)

@@ -2,8 +2,8 @@
  *
  *  1. No handler runs before its method's rule (auth/auth_decide.h) has passed for the message.
  *  2. The rule is checked again after each read barrier, if users or roles have changed meanwhile.
- *  3. The handler reads from the very view by which it was judged.
- *  4. Proposals carry the caller, and every member judges them again when it applies them.
+ *  3. The handler reads from the very view by which it was checked.
+ *  4. Proposals carry the caller, and every member checks them again when it applies them.
  *
  * Only a handler that goes on to read newer views, such as a watch, asks again itself.
  *
@@ -26,7 +26,7 @@ struct request_access {
     bool is_narrowed; /* see v2_fence.h */
     bool token_is_forged;
     bool token_has_ended;   /* it was a simple token of a store that a snapshot has replaced */
-    bool is_settled;        /* it has been judged by a view that was not in doubt (dispatch.c) */
+    bool is_settled;        /* it has been checked by a view that was not in doubt (dispatch.c) */
     uint8_t short_name[24]; /* the name lies here if it fits, */
     uint8_t *long_name;     /* or else here */
 };
@@ -48,7 +48,7 @@ struct auth_caller access_waiting_caller(struct request *request, const struct r
 /* True if the refusal concerns a certificate that was taken for the caller because no token could
  * be had yet. The client may have a password, too. */
 bool access_login_may_help(const struct request *request, err refused);
-/* Judges request->message again if users or roles have changed. Fails: as access_check. */
+/* Checks request->message again if users or roles have changed. Fails: as access_check. */
 err access_recheck(struct request *request, const struct replica_view *view);
 /* Ends the request, or refuses the message of a stream, in the way of its method. */
 void access_refuse(struct request *request, const ProtobufCMessage *message, err why);

@@ -140,7 +140,7 @@ static struct admission_ask ask_of(const struct request *request)
     return (struct admission_ask){request->message_bytes, request->decoded_bytes};
 }
 
-static bool has_room(const struct request *request, bool has_waited)
+static bool has_space(const struct request *request, bool has_waited)
 {
     const struct admission_loads loads = loads_of(request->front, has_waited);
     return admission_choose(request->front->config.bounds, &loads, ask_of(request)) ==
@@ -162,7 +162,7 @@ static bool is_ready(struct front *front)
 bool admission_has_credit(struct request *request)
 {
     request->is_small = request->message_bytes <= SMALL_MESSAGE_BYTES;
-    return is_ready(request->front) && has_room(request, false);
+    return is_ready(request->front) && has_space(request, false);
 }
 
 static enum admission_choice choose_for_body(const struct request *request)
@@ -209,7 +209,7 @@ struct request *admission_next(struct front *front)
     if (!turn || !is_ready(front))
         return NULL;
     struct request *request = LIST_ENTRY(turn, struct request, turn);
-    return has_room(request, true) ? request : NULL;
+    return has_space(request, true) ? request : NULL;
 }
 
 struct request *admission_take_excess_body(struct front *front)
@@ -247,10 +247,10 @@ bool admission_may_read(struct client_conn *base)
         return false;
     /* Otherwise a connection without requests is read, however much the others have sent. So is one
      * of HTTP/1.1, which can bring no second request, but news that its client has left. */
-    bool room = conn->request_bytes == 0 || conn->is_http1 || awaits_borrowed_bytes(conn) ||
+    bool fits = conn->request_bytes == 0 || conn->is_http1 || awaits_borrowed_bytes(conn) ||
                 admission_waiting_load(conn->front) < bounds->waiting.max_bytes;
-    admission->held_back |= !room;
-    return room && conn->request_count < CONN_REQUESTS_MAX &&
+    admission->held_back |= !fits;
+    return fits && conn->request_count < CONN_REQUESTS_MAX &&
            conn->request_bytes < bounds->conn_request_bytes;
 }
 

@@ -6,7 +6,7 @@
 
 /* One small request may pass the bound on bytes for each so many bytes of that bound. */
 #define SMALL_SHARE_BYTES ((size_t)8 << 10)
-/* A body passes or waits only if so many of its size still fit. A crowd then leaves room for
+/* A body passes or waits only if so many of its size still fit. A crowd then leaves space for
  * smaller bodies. */
 #define PASSING_LEFT 8
 #define WAITING_LEFT 64
@@ -35,10 +35,10 @@ enum admission_choice admission_choose(const struct bounds *bounds,
                                        const struct admission_loads *loads,
                                        struct admission_ask ask)
 {
-    bool has_room = loads->item_bytes < bounds->request_items.max_bytes &&
-                    (has_bytes(bounds, loads, MAX(ask.message_bytes, ask.decoded_bytes)) ||
-                     is_small_enough(bounds, loads, ask.message_bytes));
-    return has_room ? ADMISSION_TAKE : ADMISSION_DELAY;
+    bool has_space = loads->item_bytes < bounds->request_items.max_bytes &&
+                     (has_bytes(bounds, loads, MAX(ask.message_bytes, ask.decoded_bytes)) ||
+                      is_small_enough(bounds, loads, ask.message_bytes));
+    return has_space ? ADMISSION_TAKE : ADMISSION_DELAY;
 }
 
 size_t admission_passing_bytes(struct admission_ask ask)

@@ -120,7 +120,7 @@ static err shown_blob(struct answer *self, const struct answer_walk *walk,
                       const struct mvcc_view *view, const struct answer_item *item, uint64_t offset,
                       const struct rpc_slice *slice, struct bytes *ret_blob)
 {
-    uint64_t end = offset + rpc_slice_room(slice), head = item->len - item->blob_bytes;
+    uint64_t end = offset + rpc_slice_capacity(slice), head = item->len - item->blob_bytes;
     bool is_large = item->blob_bytes > WHOLE_BYTES;
     if (walk->options.keys_only || (end >= item->len && (is_large || offset == 0)) ||
         revlog_is_in_tail(view->log, item->seq))
@@ -236,9 +236,9 @@ static bool expect_next(void *ctx)
     return true;
 }
 
-/* Shows on from the next item of the walk; *ret_room false: the slice is full. */
+/* Shows on from the next item of the walk; *ret_space false: the slice is full. */
 static err show_walk(struct answer *self, const struct mvcc_view *view, struct rpc_slice *slice,
-                     bool *ret_room)
+                     bool *ret_space)
 {
     struct answer_place *at = &self->shown;
     while (at->items < at->part->walk->items) {
@@ -254,7 +254,7 @@ static err show_walk(struct answer *self, const struct mvcc_view *view, struct r
         TRY(e);
         at->offset += took;
         if (at->offset < shown->len) {
-            *ret_room = false;
+            *ret_space = false;
             return OK;
         }
         at->offset = 0;
@@ -266,13 +266,13 @@ static err show_walk(struct answer *self, const struct mvcc_view *view, struct r
     return OK;
 }
 
-static err show_literal(struct answer *self, struct rpc_slice *slice, bool *ret_room)
+static err show_literal(struct answer *self, struct rpc_slice *slice, bool *ret_space)
 {
     struct answer_place *at = &self->shown;
     struct bytes rest = bytes_skip(at->part->literal, (size_t)at->offset);
     size_t took = rpc_slice_put(slice, rest);
     at->offset += took;
-    *ret_room = took == rest.len;
+    *ret_space = took == rest.len;
     return OK;
 }
 
@@ -287,11 +287,11 @@ static err produce(void *ctx, struct rpc_slice *slice)
         e = mvcc_pin_touch(&self->pin, io_loop_now_ms(front->config.loop));
     if (e.code && !self->of_write)
         e = ERR_DECLINED;
-    bool room = true;
-    while (self->shown.part && room && err_ok(e)) {
-        e = self->shown.part->walk ? show_walk(self, view, slice, &room)
-                                   : show_literal(self, slice, &room);
-        if (room && err_ok(e))
+    bool fits = true;
+    while (self->shown.part && fits && err_ok(e)) {
+        e = self->shown.part->walk ? show_walk(self, view, slice, &fits)
+                                   : show_literal(self, slice, &fits);
+        if (fits && err_ok(e))
             self->shown = (struct answer_place){.part = self->shown.part->next};
     }
     if (self->range_open)

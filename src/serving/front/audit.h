@@ -1,6 +1,6 @@
 /* Makes one record of the audit log for each request that is refused or may change something.
  *
- * A record begins when the request's message is judged, because the message does not outlive that
+ * A record begins when the request's message is checked, because the message does not outlive that
  * moment, and is written when the outcome is known. Only fields on a list are copied from a
  * message, so values, passwords and tokens cannot get in. All calls do nothing without --audit-log.
  *

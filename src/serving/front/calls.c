@@ -28,7 +28,7 @@ static const struct method *conn_method(struct front_conn *self, const struct rp
     return self->last_method;
 }
 
-static bool call_room(void *ctx)
+static bool call_space(void *ctx)
 {
     const struct front_conn *conn = ctx;
     return conn->unread_bytes <= conn->front->config.bounds->conn_unread_bytes;
@@ -288,7 +288,7 @@ static void http_closed(void *ctx, struct http_exchange *exchange, bool complete
 }
 
 const struct rpc_handler calls_handler = {
-    .call_room = call_room,
+    .call_space = call_space,
     .call_begin = call_begin,
     .call_message = call_message,
     .call_half_closed = call_half_closed,

@@ -98,7 +98,7 @@ struct front {
     struct v2_fence v2_fence;
     struct top *top;
     unsigned leader_wishes;   /* requests with wants_leader */
-    bool lacked_sort_room;    /* the running job */
+    bool lacked_sort_budget;  /* the running job */
     struct list sort_waiters; /* jobs that rest until sort_timer fires */
     struct io_timer sort_timer;
     unsigned remembering_walks;

@@ -1,14 +1,14 @@
 /* The only way from a decoded message to its method's handler, for gRPC and the gateway alike.
  *
- *     message ─> judged ─┬─ permitted ─> handler
- *                        └─ refused, or in doubt ─> held ─> read barrier ─> judged again
+ *     message ─> checked ─┬─ permitted ─> handler
+ *                        └─ refused, or in doubt ─> held ─> read barrier ─> checked again
  *
  * This member may be behind. The login or the grant that a caller relies on may have been
  * acknowledged by another member, and so may `auth enable`. The barrier keeps a user from being
  * refused by mistake, and a stranger from being served. Pages are held in the same way.
  *
  * A member that has just started may never find a leader, and a barrier would only time out. So
- * while the view awaits one, a held request waits for that to end, and is then judged anew. */
+ * while the view awaits one, a held request waits for that to end, and is then checked anew. */
 #include "front/front_internal.h"
 
 #include "auth/auth_tokens.h"
@@ -30,27 +30,29 @@ static bool trusts_copy(const struct replica_view *view)
  * has lost its leader, or is stranded after a restart, cannot ask. It serves its copy, which was
  * open to all when the member last heard of the cluster, but it keeps no stranger's change for the
  * next leader. */
-static bool doubts(const struct replica_view *view, bool changes_unjudged)
+static bool doubts(const struct replica_view *view, bool changes_unchecked)
 {
     if (view->auth.enabled)
         return false;
-    return view->leader_id ? view->is_behind : !trusts_copy(view) || changes_unjudged;
+    return view->leader_id ? view->is_behind : !trusts_copy(view) || changes_unchecked;
 }
 
 bool dispatch_must_hold(struct request *request, const struct replica_view *view,
-                        enum judged judged)
+                        enum checked checked)
 {
     if (request->access.is_settled)
         return false;
-    if (doubts(view, judged != JUDGED_PLAIN) || (view->auth.enabled && judged == JUDGED_FRESH))
+    if (doubts(view, checked != CHECKED_PLAIN) || (view->auth.enabled && checked == CHECKED_FRESH))
         return true;
     request->access.is_settled = trusts_copy(view);
     return false;
 }
 
-static enum judged judged_of(const struct method *method)
+static enum checked checked_of(const struct method *method)
 {
-    return method->judged_fresh ? JUDGED_FRESH : method->judged_once ? JUDGED_ONCE : JUDGED_PLAIN;
+    return method->checked_fresh  ? CHECKED_FRESH
+           : method->checked_once ? CHECKED_ONCE
+                                  : CHECKED_PLAIN;
 }
 
 static bool has_begun(const struct request *request)
@@ -68,7 +70,7 @@ static bool should_catch_up(struct request *request, const struct replica_view *
         return true;
     if (verdict.code)
         return view->leader_id || needs_quorum(method->rule, message);
-    if (method->rule != AUTH_RULE_OPEN && dispatch_must_hold(request, view, judged_of(method)))
+    if (method->rule != AUTH_RULE_OPEN && dispatch_must_hold(request, view, checked_of(method)))
         return true;
     /* A token from an entry yet to come: this member may not know that authentication is on. */
     return !view->auth.enabled && view->leader_id &&
@@ -80,7 +82,7 @@ static bool should_catch_up(struct request *request, const struct replica_view *
 static bool is_stream_in_doubt(struct request *request, const struct replica_view *view)
 {
     return has_begun(request) && request->method->rule != AUTH_RULE_OPEN &&
-           dispatch_must_hold(request, view, JUDGED_PLAIN);
+           dispatch_must_hold(request, view, CHECKED_PLAIN);
 }
 
 static void serve_held(struct request *request)
@@ -94,7 +96,7 @@ static void serve_held(struct request *request)
 static bool was_stranded_meanwhile(struct request *request)
 {
     return front_view(request->front)->is_stranded && request->method &&
-           judged_of(request->method) == JUDGED_PLAIN && !request_requires_leader(request);
+           checked_of(request->method) == CHECKED_PLAIN && !request_requires_leader(request);
 }
 
 static void caught_up(struct request *request, const struct replica_reply *reply)

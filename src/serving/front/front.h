@@ -63,22 +63,22 @@ struct front_config {
     struct mvcc_pins *pins;
     struct core_inbox *core;
     struct request_ids *ids;
-    struct bounds *bounds;             /* shared by all fronts */
-    struct mvcc_range_room *sort_room; /* likewise */
+    struct bounds *bounds;                /* shared by all fronts */
+    struct mvcc_sort_budget *sort_budget; /* likewise */
     uint64_t cluster_id, member_id;
     uint64_t max_request_bytes;
     uint64_t max_txn_ops;
     uint32_t max_concurrent_streams;
     uint64_t keepalive_min_ms, keepalive_interval_ms, keepalive_timeout_ms;
     uint64_t election_timeout_ms;
-    uint64_t warning_unary_ns; /* slower unary calls are told of; 0: none */
+    uint64_t warning_unary_ns; /* slower unary calls are notified of; 0: none */
     void (*slow)(const struct front_slow_call *call);
     /* A snapshot's first bytes are about to be sent; version of the storage, "" where unknown. */
     void (*snapshot)(uint64_t bytes, const char *version);
     struct io_workers *workers; /* for what reads long */
     struct io_workers *readers; /* for cold pages (fetcher.h) */
     int64_t quota_bytes;        /* shown by Status */
-    bool waits_for_room;        /* as the replica has it (replica/relief.h) */
+    bool waits_for_space;       /* as the replica has it (replica/relief.h) */
     uint64_t watch_progress_ms; /* between two timed progress reports */
     uint64_t seed;              /* of hashes over what clients choose; secret */
     struct identity_config identity;

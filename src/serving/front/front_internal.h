@@ -101,7 +101,7 @@ void request_break_json(struct request *self, err why);
 void request_refuse_body(struct request *self, err why);
 
 /* ── access.c ── */
-/* Calls on_reply. After a read barrier, the request is judged again first. */
+/* Calls on_reply. After a read barrier, the request is checked again first. */
 void access_deliver_reply(struct request *request, const struct replica_reply *reply);
 
 /* ── to_core.c ── */
@@ -139,16 +139,16 @@ err decoding_check(struct request *request, struct bytes input);
 struct wire_decode_opts decoding_begin(struct request *request);
 
 /* ── dispatch.c ── */
-/* Judges the message, which was decoded from `input`, and runs the handler or refuses. If the
+/* Checks the message, which was decoded from `input`, and runs the handler or refuses. If the
  * verdict has to wait, `again` is called later with a copy of `input`. */
 void dispatch_message(struct request *request, const ProtobufCMessage *message, struct bytes input,
                       request_input_fn *again);
-/* As the fields judged_once and judged_fresh of struct method. */
-enum judged { JUDGED_PLAIN, JUDGED_ONCE, JUDGED_FRESH };
-/* True if what `view` permits must be judged again after a read barrier. Every call and page that
+/* As the fields checked_once and checked_fresh of struct method. */
+enum checked { CHECKED_PLAIN, CHECKED_ONCE, CHECKED_FRESH };
+/* True if what `view` permits must be checked again after a read barrier. Every call and page that
  * is not open to all passes here. */
 bool dispatch_must_hold(struct request *request, const struct replica_view *view,
-                        enum judged judged);
+                        enum checked checked);
 /* Calls `again` with a copy of `input` after a read barrier, or once the member has stopped waiting
  * for its first leader. Or fails the request. */
 void dispatch_hold(struct request *request, struct bytes input, request_input_fn *again);

@@ -8,7 +8,7 @@
 /* POST /v3/…: the method behind the path, its message read from JSON. */
 void gateway_serve(struct request *request, struct bytes body);
 /* For a page that stands for the method at this gateway path. The page has checked the HTTP method,
- * and the method's own rule judges the caller. Errors are answered in the gateway's form. */
+ * and the method's own rule checks the caller. Errors are answered in the gateway's form. */
 void gateway_serve_as(struct request *request, const char *path, struct bytes body);
 /* Continues with the next message of a client's stream, after the previous one had to wait for the
  * core. Calls on_half_closed after the last. */

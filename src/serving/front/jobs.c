@@ -18,7 +18,7 @@ static void put_first(struct list *list, struct list *first)
 }
 
 /* The job would otherwise spin, and take the processor from the sort that it waits for. */
-static void await_sort_room(struct front *self, struct request *request)
+static void await_sort_budget(struct front *self, struct request *request)
 {
     if (list_empty(&self->sort_waiters))
         io_loop_timer_after(self->config.loop, &self->sort_timer, SORT_POLL_MS);
@@ -47,12 +47,12 @@ void jobs_run(struct front *self)
         if (front_is_fetching_for(request))
             continue; /* the end of the fetch adds the job again */
         list_push(&self->jobs, &request->node);
-        request->job_is_new = self->lacked_sort_room = false;
+        request->job_is_new = self->lacked_sort_budget = false;
         if (!request->job(request) && request->job && !request->job_is_new) {
             request->job = NULL;
             list_remove(&request->node);
-        } else if (request->job && self->lacked_sort_room) {
-            await_sort_room(self, request);
+        } else if (request->job && self->lacked_sort_budget) {
+            await_sort_budget(self, request);
         }
         now_ns = clock_mono_ns();
         request->tab.counts[TOP_CPU_NS] += now_ns - job_begin_ns;

@@ -142,17 +142,17 @@ static bool redirect_to_clean_path(struct request *request)
 static bool must_hold(struct request *request, const struct page *page,
                       const struct replica_view *view)
 {
-    if (rule_of(request, page) == AUTH_RULE_OPEN && !page->has_own_guard && !page->judged_fresh)
+    if (rule_of(request, page) == AUTH_RULE_OPEN && !page->has_own_guard && !page->checked_fresh)
         return false;
     /* A new member has yet to learn where its cluster comes from. */
     if (is_off(request, page) && cluster_version_is_decided(view->version))
         return false;
     bool reads = method_allowed(http_exchange_method(request->exchange), "GET");
     return dispatch_must_hold(request, view,
-                              page->judged_fresh && !reads ? JUDGED_FRESH : JUDGED_PLAIN);
+                              page->checked_fresh && !reads ? CHECKED_FRESH : CHECKED_PLAIN);
 }
 
-static void judge_and_serve(struct request *request, const struct page *page,
+static void check_and_serve(struct request *request, const struct page *page,
                             const struct replica_view *view, struct bytes body)
 {
     audit_page(request);
@@ -177,7 +177,7 @@ static void serve_page(struct request *request, struct bytes body)
     else if (is_off(request, page))
         answer_not_found(request);
     else if (rule_of(request, page) == AUTH_RULE_OPEN || !dispatch_defer(request, body, serve_page))
-        judge_and_serve(request, page, front_view(front), body);
+        check_and_serve(request, page, front_view(front), body);
     if (request->serve_held)
         request_wipe_input(request, body); /* it may hold a password */
 }

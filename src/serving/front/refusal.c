@@ -1,5 +1,5 @@
 /* Decides for every call whether a member that cannot serve it may decline it, and what the client
- * is told then. A call that insists waits as it would with etcd, and ends with etcd's errors.
+ * is notified then. A call that insists waits as it would with etcd, and ends with etcd's errors.
  * health/retries.h has the clients' rules. */
 #include "front/front_internal.h"
 

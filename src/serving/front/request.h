@@ -59,7 +59,7 @@ struct core_question {
 /* What is needed to propose a request's last entry again (api/propose.c). */
 struct request_proposal {
     request_reply_fn *on_result;
-    bool needs_room;
+    bool needs_space;
     uint8_t repeats;
 };
 
@@ -88,7 +88,7 @@ struct request {
     bool wants_leader;      /* a stream that ends if there is no leader for long */
     bool streaming;         /* an exchange whose response has begun */
     bool owes_answer;       /* a stream with a message whose answer a stop waits for */
-    bool needs_room;        /* its next proposal counts against the quota */
+    bool needs_space;       /* its next proposal counts against the quota */
     bool until_swept;       /* a physical compaction: answered when it has finished */
     bool hides_codes;       /* errors have the code Unknown, but for a deadline and ERR_DECLINED */
     bool asked;             /* it has been at the core at least once */
@@ -117,7 +117,7 @@ struct request {
     struct request_access access;
     struct request_refusal refusal;
     struct top_tab tab;
-    struct buf held;              /* input that is judged again after a barrier (dispatch.c) */
+    struct buf held;              /* input that is checked again after a barrier (dispatch.c) */
     request_input_fn *serve_held; /* set until then */
     request_input_fn *serve_body; /* set while the body of an exchange waits for credit */
     struct io_timer *deadline;    /* of an exchange with Grpc-Timeout; else NULL */

@@ -9,7 +9,7 @@
 #include "wire/json.h"
 #include "wire/json_writer.h"
 
-static void tell_slow(const struct request *self, unsigned code, uint64_t took_ns)
+static void report_slow(const struct request *self, unsigned code, uint64_t took_ns)
 {
     const struct front_config *config = &self->front->config;
     const struct method *method = self->method;
@@ -47,7 +47,7 @@ static void count_end(struct request *self, unsigned code)
             call_metrics_request(self->method, self->only_reads, code, took_ns);
         if (self->range_ns)
             call_metrics_range(code == GRPC_OK, now_ns - self->range_ns);
-        tell_slow(self, code, took_ns);
+        report_slow(self, code, took_ns);
         if (self->trace.call)
             call_trace_end(self, code);
     }

@@ -21,12 +21,12 @@ struct method {
     const char *gateway_alias; /* an older path that is also served */
     bool client_streams, server_streams;
     bool keeps; /* the handler uses the message's bytes after it has returned */
-    /* It changes the cluster, and apply cannot check its caller, so it is judged after a read
+    /* It changes the cluster, and apply cannot check its caller, so it is checked after a read
      * barrier. Otherwise a member that is behind would obey a root whose role has been revoked. */
-    bool judged_fresh;
+    bool checked_fresh;
     /* The same, but too frequent and too harmless for a barrier of its own. It waits for one only
      * if authentication is disabled and there is no leader. */
-    bool judged_once;
+    bool checked_once;
     /* etcd's Go client logs in before it resumes its watches. It gives them up for good if the
      * login fails with a text that it knows, so passing failures get another text. */
     bool logs_in;
@@ -58,10 +58,10 @@ struct page {
      * page, and everything else is for root alone. AUTH_RULE_OPEN lets anybody send any request,
      * and is the only way to be served while the member cannot know whether it is enabled. */
     enum auth_rule rule;
-    bool has_own_guard; /* in place of a rule: `serve` judges the caller */
+    bool has_own_guard; /* in place of a rule: `serve` checks the caller */
     bool for_v2;        /* with --enable-v2 anybody may GET it, because v2 clients have no tokens */
     bool needs_v2;      /* it exists only while pages_serve_v2 */
-    bool judged_fresh;  /* as for a method; GET and HEAD count as reading calls */
+    bool checked_fresh; /* as for a method; GET and HEAD count as reading calls */
     bool for_browsers;  /* guarded against DNS rebinding also without an Origin (web_guard.h) */
     bool subtree;       /* also serves every path below path + "/" */
     bool on_metrics;    /* also served on --listen-metrics-urls */

@@ -208,9 +208,9 @@ uint8_t *front_propose(struct front *self, struct request *request, uint64_t req
                                               .connection = (uintptr_t)request->conn,
                                               .auth_revision = request->auth_revision,
                                               .crowds = request_crowds(request),
-                                              .needs_room = request->needs_room,
+                                              .needs_space = request->needs_space,
                                               .until_swept = request->until_swept};
-    request->needs_room = false;
+    request->needs_space = false;
     request->auth_revision = 0;
     uint8_t *at = propose(self, &proposal);
     request->question.request_id = request_id;

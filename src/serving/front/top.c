@@ -112,7 +112,8 @@ static void forget_periods(void *ctx)
 
 static void name_append(struct top_name *name, struct bytes text)
 {
-    size_t room = sizeof(name->text) - name->len, len = text.len < room ? text.len : room;
+    size_t capacity = sizeof(name->text) - name->len,
+           len = text.len < capacity ? text.len : capacity;
     if (len)
         memcpy(name->text + name->len, text.data, len);
     name->len += (uint8_t)len;

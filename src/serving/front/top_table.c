@@ -16,7 +16,7 @@ static uint64_t count_of(const struct top_row *row, unsigned count)
 }
 
 /* Chooses a free row, or else the lightest. */
-static unsigned make_room(struct top_table *self, unsigned set)
+static unsigned make_space(struct top_table *self, unsigned set)
 {
     for (unsigned way = 0; way < TOP_WAYS; way++)
         if (self->tags[set][way] == 0)
@@ -38,7 +38,7 @@ static unsigned make_room(struct top_table *self, unsigned set)
 struct top_row *top_table_admit(struct top_table *self, uint64_t tag, const struct top_name *name)
 {
     CHECK(tag != 0);
-    unsigned set = top_set_of(tag), way = make_room(self, set);
+    unsigned set = top_set_of(tag), way = make_space(self, set);
     struct top_row *row = &self->rows[way][set];
     self->tags[set][way] = tag;
     for (unsigned i = 0; i < TOP_COUNTS; i++)

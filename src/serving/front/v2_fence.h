@@ -7,7 +7,7 @@
  *  3. They sort before all printable keys. So a fenced caller's "all keys" is narrowed to begin
  *     behind them. If that would skip a v3 key, the request stays refused.
  *
- * Only the front judges this. Members of etcd apply the same entries.
+ * Only the front checks this. Members of etcd apply the same entries.
  *
  * Thread: the front's, inside a guard. */
 #pragma once

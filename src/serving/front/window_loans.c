@@ -18,7 +18,7 @@ static struct loan_class *class_of(struct window_loans *self, size_t bytes)
     return &self->classes[number];
 }
 
-static bool has_room(const struct front *front, const struct loan_class *class)
+static bool has_space(const struct front *front, const struct loan_class *class)
 {
     const struct bounds *bounds = front->config.bounds;
     return class->used_bytes <= bounds->loans.max_bytes / bounds->front_count / LOAN_CLASSES;
@@ -62,7 +62,7 @@ bool window_loans_ask(struct request *request, size_t bytes)
     struct loan_class *class = class_of(&request->front->admission.loans, bytes);
     request->loan = (struct window_loan){.class = class, .bytes = (uint32_t)bytes};
     request->conn->loan_bytes += bytes;
-    if (list_empty(&class->queued) && has_room(request->front, class)) {
+    if (list_empty(&class->queued) && has_space(request->front, class)) {
         lend(request);
         return true;
     }
@@ -108,7 +108,7 @@ bool window_loans_grant(struct front *front)
     bool are_queued = false;
     for (unsigned i = 0; i < LOAN_CLASSES; i++) {
         struct loan_class *class = &self->classes[i];
-        while (!list_empty(&class->queued) && has_room(front, class)) {
+        while (!list_empty(&class->queued) && has_space(front, class)) {
             struct request *request = request_at(list_pop(&class->queued));
             request->loan.is_queued = false;
             request->conn->queued_loan_count--;

@@ -14,13 +14,13 @@
 #define ROWS_MAX       100
 #define SPANS_MAX      8
 #define PAGE_BYTES_MAX ((size_t)150 << 10)
-/* Where keys are cut below a prefix that was itself cut. A request's target has room for two. */
+/* Where keys are cut below a prefix that was itself cut. A request's target has space for two. */
 #define LONG_KEY_BYTES_MAX ((size_t)6000)
 
-/* The keys that begin with the prefix. The span's end lies in `room`. */
-static struct mvcc_span span_of_prefix(struct bytes prefix, uint8_t room[LONG_KEY_BYTES_MAX])
+/* The keys that begin with the prefix. The span's end lies in `scratch`. */
+static struct mvcc_span span_of_prefix(struct bytes prefix, uint8_t scratch[LONG_KEY_BYTES_MAX])
 {
-    struct bytes end = prefix_end(prefix, room);
+    struct bytes end = prefix_end(prefix, scratch);
     return (struct mvcc_span){
         .key = prefix, .end = end, .kind = end.len ? MVCC_SPAN_RANGE : MVCC_SPAN_FROM};
 }
@@ -142,24 +142,24 @@ static err put_folder(struct status_reply *reply, const struct mvcc_span *folder
 }
 
 /* Writes the row that the cursor's key belongs to, and moves the start of `rest` behind that row,
- * into `room`. */
+ * into `scratch`. */
 static err put_row(struct status_reply *reply, size_t prefix_len, const struct mvcc_cursor *at,
-                   struct mvcc_span *rest, uint8_t room[LONG_KEY_BYTES_MAX])
+                   struct mvcc_span *rest, uint8_t scratch[LONG_KEY_BYTES_MAX])
 {
     struct bytes key = mvcc_cursor_copy_key(at, &reply->cursor);
     size_t cut = prefix_len < STATUS_KEY_BYTES_MAX ? STATUS_KEY_BYTES_MAX : LONG_KEY_BYTES_MAX;
     size_t len = key.len < cut ? key.len : cut;
     const uint8_t *slash = memchr(key.data + prefix_len, '/', len - prefix_len);
     if (!slash && key.len < cut) {
-        memcpy(room, key.data, len);
-        room[len] = 0;
-        rest->key = bytes_of(room, len + 1);
+        memcpy(scratch, key.data, len);
+        scratch[len] = 0;
+        rest->key = bytes_of(scratch, len + 1);
         put_key(&reply->json, key, at);
         return OK;
     }
     if (slash)
         len = (size_t)(slash + 1 - key.data);
-    struct mvcc_span folder = span_of_prefix(bytes_of(key.data, len), room);
+    struct mvcc_span folder = span_of_prefix(bytes_of(key.data, len), scratch);
     if (folder.kind == MVCC_SPAN_FROM)
         *rest = (struct mvcc_span){.kind = MVCC_SPAN_RANGE};
     else
@@ -169,7 +169,7 @@ static err put_row(struct status_reply *reply, size_t prefix_len, const struct m
 
 static err put_rows(struct status_reply *reply, size_t prefix_len, struct mvcc_span rest)
 {
-    uint8_t room[LONG_KEY_BYTES_MAX];
+    uint8_t scratch[LONG_KEY_BYTES_MAX];
     struct mvcc_cursor at;
     bool found;
     size_t copied_bytes = 0;
@@ -179,7 +179,7 @@ static err put_rows(struct status_reply *reply, size_t prefix_len, struct mvcc_s
                          reply->out.len < PAGE_BYTES_MAX;
          i++) {
         copied_bytes += mvcc_cursor_key_bytes(&at);
-        TRY(put_row(reply, prefix_len, &at, &rest, room));
+        TRY(put_row(reply, prefix_len, &at, &rest, scratch));
         TRY(seek_readable(reply, rest, &at, &found));
     }
     json_end_array(&reply->json);
@@ -195,8 +195,8 @@ err status_keys_put(struct status_reply *reply)
     TRY(status_query_bytes(reply->request, "from", &from));
     if (prefix.len > LONG_KEY_BYTES_MAX)
         return ERR_SYNTAX;
-    uint8_t room[LONG_KEY_BYTES_MAX];
-    struct mvcc_span span = span_of_prefix(prefix, room);
+    uint8_t scratch[LONG_KEY_BYTES_MAX];
+    struct mvcc_span span = span_of_prefix(prefix, scratch);
     uint64_t count;
     TRY(count_readable(reply, span, &count));
     json_begin_object(&reply->json, NULL);

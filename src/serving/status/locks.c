@@ -80,9 +80,9 @@ static err put_lock(struct status_reply *reply, const struct mvcc_span *span, ui
     struct json_writer *json = &reply->json;
     uint64_t count = mvcc_root_count(root, span);
     uint64_t sorted = count <= QUEUE_MAX ? count : 0;
-    AUTO(buf_done) struct buf room = {0};
-    TRY(buf_reserve(&room, (sorted + 1) * sizeof(struct place)));
-    struct place *queue = (void *)room.data;
+    AUTO(buf_done) struct buf scratch = {0};
+    TRY(buf_reserve(&scratch, (sorted + 1) * sizeof(struct place)));
+    struct place *queue = (void *)scratch.data;
     sort_queue(root, mvcc_root_rank(root, span->key), sorted, queue);
     budget_spend(budget, sorted);
 
@@ -109,10 +109,10 @@ static err put_lock(struct status_reply *reply, const struct mvcc_span *span, ui
     return OK;
 }
 
-/* The keys below NAME/. The span's end lies in `room`. */
-static struct mvcc_span span_of_folder(struct bytes folder, uint8_t room[STATUS_KEY_BYTES_MAX])
+/* The keys below NAME/. The span's end lies in `scratch`. */
+static struct mvcc_span span_of_folder(struct bytes folder, uint8_t scratch[STATUS_KEY_BYTES_MAX])
 {
-    return mvcc_span_of(folder, prefix_end(folder, room));
+    return mvcc_span_of(folder, prefix_end(folder, scratch));
 }
 
 err status_lock_put(struct status_reply *reply)
@@ -123,9 +123,9 @@ err status_lock_put(struct status_reply *reply)
     TRY(status_query_number(reply->request, "from", &skip));
     if (folder.len == 0 || folder.len > STATUS_KEY_BYTES_MAX || folder.data[folder.len - 1] != '/')
         return ERR_SYNTAX;
-    uint8_t room[STATUS_KEY_BYTES_MAX];
+    uint8_t scratch[STATUS_KEY_BYTES_MAX];
     unsigned budget = SLICE_KEYS;
-    struct mvcc_span span = span_of_folder(folder, room);
+    struct mvcc_span span = span_of_folder(folder, scratch);
     TRY(auth_decide_read(&reply->view->auth, reply->caller, &span));
     return put_lock(reply, &span, skip, PAGE_PLACES, &budget);
 }

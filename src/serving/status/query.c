@@ -17,11 +17,11 @@ static struct bytes find(const struct request *request, const char *wanted)
 err status_query_bytes(struct request *request, const char *name, struct bytes *ret_bytes)
 {
     struct bytes text = find(request, name);
-    uint8_t *room = arena_alloc_bytes(&request->arena, base64_room(text.len));
+    uint8_t *scratch = arena_alloc_bytes(&request->arena, base64_capacity(text.len));
     size_t len = 0;
     if (text.len)
-        TRY(base64_read(text, room, &len));
-    *ret_bytes = bytes_of(room, len);
+        TRY(base64_read(text, scratch, &len));
+    *ret_bytes = bytes_of(scratch, len);
     return OK;
 }
 

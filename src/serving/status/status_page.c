@@ -158,7 +158,8 @@ static void serve_question(struct request *request, struct bytes body)
     const struct question *question = question_at(request->path);
     if (is_from_another_site(request))
         request_fail(request, ERR_PERMISSION_DENIED);
-    else if (body.len) /* a request that is held has room for its body or for q, but not for both */
+    else if (body.len) /* a request that is held has space for its body or for q, but not for both
+                        */
         request_fail(request, ERR_SYNTAX);
     else if (question->needs_gateway && !request->front->config.gateway)
         pages_answer(request, 404, PAGE_TEXT_PLAIN, BYTES_LIT("--enable-grpc-gateway is off\n"));

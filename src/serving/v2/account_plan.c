@@ -145,7 +145,7 @@ static bool set_find(const struct v2_names *set, const char *name, size_t *ret_p
     return low < set->count && strcmp(set->items[low], name) == 0;
 }
 
-/* The set must have room. Returns the first name that was in it already, or NULL. */
+/* The set must have space. Returns the first name that was in it already, or NULL. */
 static const char *set_add(struct v2_names *set, struct v2_names names)
 {
     const char *duplicate = NULL;

@@ -1,5 +1,5 @@
 /* 1. A feed has at least one wait, except while it tells an event.
- * 2. A feed has told no event from its `next` on, and will tell all of them.
+ * 2. A feed has reported no event from its `next` on, and will tell all of them.
  * 3. So a wait may join a feed if it needs nothing below that feed's `next`. */
 #include "v2/feed.h"
 
@@ -22,7 +22,8 @@ struct feed {
     struct feeds *feeds;
     struct watch_follower *follower;
     struct list waits;
-    struct list *telling; /* the next wait to be told of the current event; NULL: there is none */
+    struct list
+        *reporting; /* the next wait to be notified of the current event; NULL: there is none */
     unsigned count;
     int64_t base;
     int64_t next;   /* a revision */
@@ -34,7 +35,7 @@ struct feed_wait {
     struct request_wait wait;
     struct request *request;
     struct feed *feed;
-    v2_feed_fn *told;
+    v2_feed_fn *on_change;
     struct list node;
     int64_t revision; /* the first that counts */
     size_t path_bytes;
@@ -66,8 +67,8 @@ static void feed_add(struct feed *self, struct feed_wait *wait)
 
 static void feed_remove(struct feed *self, struct feed_wait *wait)
 {
-    if (self->telling == &wait->node)
-        self->telling = wait->node.next;
+    if (self->reporting == &wait->node)
+        self->reporting = wait->node.next;
     struct list *neighbour = wait->node.next != &self->waits ? wait->node.next : wait->node.prev;
     if (neighbour != &self->waits)
         watch_follower_rename(self->follower, wait_of(neighbour)->request);
@@ -82,7 +83,7 @@ static void wait_cancel(struct request_wait *request_wait)
     struct feed_wait *wait = LIST_ENTRY(request_wait, struct feed_wait, wait);
     struct feed *feed = wait->feed;
     feed_remove(feed, wait);
-    if (feed->count == 0 && !feed->telling)
+    if (feed->count == 0 && !feed->reporting)
         feed_free(feed);
 }
 
@@ -124,34 +125,34 @@ static bool concerns(const struct feed_wait *wait, int64_t revision, struct byte
 }
 
 /* event NULL: all waits end. */
-static void tell_waits(struct feed *self, int64_t revision, const struct v2_event *event)
+static void report_waits(struct feed *self, int64_t revision, const struct v2_event *event)
 {
-    for (self->telling = self->waits.next; self->telling != &self->waits;) {
-        struct feed_wait *wait = wait_of(self->telling);
+    for (self->reporting = self->waits.next; self->reporting != &self->waits;) {
+        struct feed_wait *wait = wait_of(self->reporting);
         struct request *request = wait->request;
-        v2_feed_fn *told = wait->told;
-        self->telling = self->telling->next;
+        v2_feed_fn *on_change = wait->on_change;
+        self->reporting = self->reporting->next;
         if (!event) {
             feed_remove(self, wait);
-            (void)told(request, NULL);
-        } else if (concerns(wait, revision, event->path) && !told(request, event)) {
+            (void)on_change(request, NULL);
+        } else if (concerns(wait, revision, event->path) && !on_change(request, event)) {
             feed_remove(self, wait);
         }
     }
-    self->telling = NULL;
+    self->reporting = NULL;
 }
 
-static bool feed_told(void *ctx, const struct watch_event *change, err why)
+static bool feed_reported(void *ctx, const struct watch_event *change, err why)
 {
     struct feed *self = ctx;
     struct v2_event event;
     arena_reset(&self->scratch);
     if (!change) {
-        tell_waits(self, 0, NULL);
+        report_waits(self, 0, NULL);
     } else {
         self->next = change->revision + 1;
         if (event_of(self, change, &event))
-            tell_waits(self, change->revision, &event);
+            report_waits(self, change->revision, &event);
     }
     if (self->count > 0)
         return true;
@@ -191,7 +192,7 @@ static void feed_share(void *ctx)
 static err feed_new(struct feeds *feeds, struct request *request, const struct v2_feed_spec *spec,
                     struct feed **ret_feed)
 {
-    static const struct watch_follower_ops ops = {feed_told, feed_share};
+    static const struct watch_follower_ops ops = {feed_reported, feed_share};
     struct feed *self = malloc(sizeof(*self));
     CHECK(self);
     *self = (struct feed){.feeds = feeds, .base = spec->base, .next = spec->revision};
@@ -210,7 +211,7 @@ static err feed_new(struct feeds *feeds, struct request *request, const struct v
     return e;
 }
 
-err v2_feed_join(struct request *request, const struct v2_feed_spec *spec, v2_feed_fn *told)
+err v2_feed_join(struct request *request, const struct v2_feed_spec *spec, v2_feed_fn *on_change)
 {
     struct feeds *feeds = service_state(request->front, &v2_feed_service);
     struct feed *feed = feeds->open;
@@ -221,7 +222,7 @@ err v2_feed_join(struct request *request, const struct v2_feed_spec *spec, v2_fe
     CHECK(wait);
     *wait = (struct feed_wait){.wait = {wait_cancel},
                                .request = request,
-                               .told = told,
+                               .on_change = on_change,
                                .revision = spec->revision,
                                .path_bytes = spec->path.len};
     memcpy(wait->path, spec->path.data, spec->path.len);

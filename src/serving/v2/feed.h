@@ -23,7 +23,7 @@ typedef bool v2_feed_fn(struct request *request, const struct v2_event *event);
 
 /* The request leaves the feed when it ends. No event comes from inside this call.
  * Fails: as watch_create. */
-err v2_feed_join(struct request *request, const struct v2_feed_spec *spec, v2_feed_fn *told);
+err v2_feed_join(struct request *request, const struct v2_feed_spec *spec, v2_feed_fn *on_change);
 
 /* Whether `above` is `path`, or a directory above it. */
 static inline bool v2_path_is_above(struct bytes above, struct bytes path)

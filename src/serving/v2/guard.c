@@ -130,7 +130,7 @@ static bool check_basic(struct v2_pass *self, struct bytes header)
 {
     const struct bytes scheme = BYTES_LIT("Basic ");
     struct request *request = self->request;
-    uint8_t *text = arena_alloc_bytes(&request->arena, base64_room(header.len));
+    uint8_t *text = arena_alloc_bytes(&request->arena, base64_capacity(header.len));
     size_t len = 0;
     bool decoded =
         header.len > scheme.len &&
@@ -150,7 +150,7 @@ static bool check_basic(struct v2_pass *self, struct bytes header)
         password_wait_check(&self->wait, request, bytes_of(colon + 1, len - name_len - 1),
                             user.hash, password_checked);
     }
-    explicit_bzero(text, base64_room(header.len));
+    explicit_bzero(text, base64_capacity(header.len));
     return known;
 }
 

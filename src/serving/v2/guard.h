@@ -30,5 +30,5 @@ typedef void v2_permitted_fn(struct request *request, const struct v2_pass *pass
 /* Calls `permitted`, now or after a password check, or fails the request. A refusal is
  * ERR_PERMISSION_DENIED. */
 void v2_guard(struct request *request, struct v2_need need, v2_permitted_fn *permitted, void *ctx);
-/* Judges the request again, by the newest users and roles. */
+/* Checks the request again, by the newest users and roles. */
 bool v2_pass_holds(const struct v2_pass *self);

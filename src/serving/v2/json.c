@@ -16,9 +16,9 @@
 
 struct bytes v2_event_encode(struct arena *arena, const struct v2_event *event)
 {
-    struct v2_node told = event->node;
-    told.modified = 0; /* the change's own */
-    struct bytes node = v2_node_encode(arena, &told);
+    struct v2_node reported = event->node;
+    reported.modified = 0; /* the change's own */
+    struct bytes node = v2_node_encode(arena, &reported);
     struct v2_node was = event->before;
     was.created = v2_node_created(&was);
     was.own_created = false;
@@ -88,7 +88,7 @@ err v2_event_decode(struct bytes stored, int64_t index, struct v2_event *ret_eve
 
 /* ── JSON ───────────────────────────────────────────────────────────────────────────────────── */
 
-/* Room for all of a node but its path and value, so that its buffer seldom grows. */
+/* Space for all of a node but its path and value, so that its buffer seldom grows. */
 #define NODE_BYTES 192
 
 /* Rounded up; negative for an expired node. A v3 client can store any number as the expiration. */

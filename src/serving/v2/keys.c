@@ -74,7 +74,7 @@ static const struct page pages[] = {
      .fail = v2_fail,
      .needs_v2 = true,
      .has_own_guard = true,
-     .judged_fresh = true,
+     .checked_fresh = true,
      .subtree = true},
     {0},
 };

@@ -5,7 +5,8 @@
  *     PUT     /v2/members/ID     {"peerURLs":[…]} ─> 204
  *     DELETE  /v2/members/ID                      ─> 204
  *
- * What is refused is told as {"message":…}. Served whether the keys of the v2 API are or not. */
+ * What is refused is reported as {"message":…}. Served whether the keys of the v2 API are or not.
+ */
 #include "api/cluster.h"
 #include "base/url.h"
 #include "front/pages.h"
@@ -146,7 +147,7 @@ static const Etcdserverpb__MemberAddRequest *body_take(struct request *request, 
     return add;
 }
 
-/* What the core's answer means; false: it is told. */
+/* What the core's answer means; false: the client has its answer. */
 static bool settled(struct request *request, const struct replica_reply *reply)
 {
     const struct member *member = request->data;
@@ -301,7 +302,7 @@ static const struct page pages[] = {
      .serve = serve_members,
      .rule = AUTH_RULE_IDENTIFIED,
      .for_v2 = true,
-     .judged_fresh = true,
+     .checked_fresh = true,
      .subtree = true},
     {.path = "/v2/machines",
      .serve = serve_v2_machines,

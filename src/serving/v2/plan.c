@@ -97,9 +97,9 @@ static err look_below(const struct planner *self, struct bytes key, bool *ret_an
     }
 }
 
-/* ── Judging ────────────────────────────────────────────────────────────────────────────────── */
+/* ── Checking ────────────────────────────────────────────────────────────────────────────────── */
 
-static err judge_put(struct planner *self, bool *ret_fine)
+static err check_put(struct planner *self, bool *ret_fine)
 {
     enum v2_action action = self->input->action;
     const struct v2_node *node = &self->place->node;
@@ -127,7 +127,7 @@ static err judge_put(struct planner *self, bool *ret_fine)
     return OK;
 }
 
-static err judge_delete(struct planner *self, bool *ret_fine)
+static err check_delete(struct planner *self, bool *ret_fine)
 {
     const struct v2_node *node = &self->place->node;
     *ret_fine = false;
@@ -190,7 +190,7 @@ static err plan_clean(struct planner *self, bool *ret_needed)
     TRY(look_below(self, key, &any, &seen));
     if (!any)
         return OK;
-    /* Nobody is told: to the API they have not been there since the directory went. */
+    /* Nobody is notified: to the API they have not been there since the directory went. */
     self->plan->event = (struct v2_event){.action = V2_DELETE, .path = self->path, .refresh = true};
     put_event(self);
     v2_txn_delete(self->txn, with_byte(self->arena, key, '\0'), v2_key_end(self->arena, key));
@@ -219,7 +219,7 @@ static struct v2_node node_after(const struct planner *self)
 static err plan_put(struct planner *self)
 {
     bool fine, cleans;
-    TRY(judge_put(self, &fine));
+    TRY(check_put(self, &fine));
     if (!fine)
         return OK;
     TRY(plan_clean(self, &cleans));
@@ -252,7 +252,7 @@ static err plan_put(struct planner *self)
 static err plan_delete(struct planner *self)
 {
     bool fine;
-    TRY(judge_delete(self, &fine));
+    TRY(check_delete(self, &fine));
     if (!fine)
         return OK;
     const struct v2_node *old = &self->place->node;

@@ -39,7 +39,7 @@ enum v2_action v2_action_of(struct bytes method, const struct v2_params *params)
 /* No write may change the root itself. */
 struct v2_refusal v2_refusal_at_root(enum v2_action action);
 /* The etcdserverpb.TxnRequest that removes what lies below a stored directory's key, where that is
- * gone. Nobody is told: to the API it went with the directory. full: as above. */
+ * gone. Nobody is notified: to the API it went with the directory. full: as above. */
 struct bytes v2_plan_leftovers(struct arena *arena, struct bytes dir, bool full);
 /* Fails: ERR_CORRUPT, ERR_SYNTAX (a key below the prefix is no node), ERR_LIMIT (too deep). */
 err v2_plan(const struct mvcc_view *view, struct arena *arena, const struct v2_plan_input *input,

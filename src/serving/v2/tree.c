@@ -121,8 +121,8 @@ void v2_tree_get(struct request *request, const struct v2_params *params)
 
 /* ── Writing ────────────────────────────────────────────────────────────────────────────────── */
 
-bool v2_tree_has_room(const struct mvcc_view *view, const struct v2_params *params,
-                      struct arena *arena)
+bool v2_tree_has_space(const struct mvcc_view *view, const struct v2_params *params,
+                       struct arena *arena)
 {
     struct v2_tree_node old;
     return v2_tree_find(view, bytes_str(tree_path(V2_TREE_CLIENTS, params->path, arena)), &old) &&

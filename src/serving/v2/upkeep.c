@@ -218,7 +218,7 @@ static void look_at_item(struct v2_upkeep *self, const struct mvcc_view *view, i
     revlog_slice_begin(&slice, &self->fetcher.reader, view->log, &self->budget,
                        io_loop_now_ms(self->front->config.loop));
     err e = look_at(self, view, mvcc_range_key(&self->range), &self->range.item, now_ns);
-    /* A node that cannot be read is for those who ask for it to be told of. */
+    /* A node that cannot be read is for those who ask for it to be notified of. */
     (void)revlog_slice_end(&slice, e);
     self->item_waits = slice.miss != 0;
 }

@@ -20,7 +20,7 @@
 
 #include "front/service.h"
 
-/* The API has changed something; refused: it could not, for want of room. Under a guard. */
+/* The API has changed something; refused: it could not, for want of space. Under a guard. */
 void v2_upkeep_written(struct front *front, bool refused);
 /* No node has this lease, and no write that may still be applied names it. Under a guard. */
 void v2_upkeep_drop_lease(struct front *front, int64_t id, int64_t expiration_ns);

@@ -3,7 +3,7 @@
  * to live are leases; each write is one transaction that holds only where the nodes are still as
  * they were read, and is planned anew where they are not.
  *
- *     \0v2/                  the last change, as its watchers are told of it: its history is the
+ *     \0v2/                  the last change, as its watchers are notified of it: its history is the
  *                            history of the API
  *     \0v2/a\0b\0c           the node /a/b/c: NUL for /, so that a directory's nodes follow it
  *     \0v2/\0...             users and roles (state/v2_account.h)

@@ -46,7 +46,7 @@ void v2_refuse(struct request *request, struct v2_refusal refusal, int64_t index
 /* 110 for ERR_PERMISSION_DENIED; otherwise 300 with the server's own error. */
 void v2_fail(struct request *request, err e);
 
-/* ── What was asked (v2_params.c) ───────────────────────────────────────────────────────────── */
+/* ── What was asked (params.c) ──────────────────────────────────────────────────────────────── */
 
 /* So deep and so long are paths at most: each part is a lookup and a compare. */
 #define V2_PARTS_MAX      100
@@ -70,7 +70,7 @@ struct v2_asked {
 struct v2_refusal v2_params_parse(struct arena *arena, const struct v2_asked *asked,
                                   struct v2_params *ret_params);
 
-/* ── Nodes (v2_node.c) ──────────────────────────────────────────────────────────────────────── */
+/* ── Nodes (node.c) ─────────────────────────────────────────────────────────────────────────── */
 
 struct v2_node {
     bool dir;
@@ -127,7 +127,7 @@ err v2_find(const struct mvcc_view *view, struct arena *arena, struct bytes path
 /* The error of a path that must be there: OK where it is. */
 struct v2_refusal v2_place_missing(struct arena *arena, const struct v2_place *place);
 
-/* ── Events and their JSON (v2_json.c) ──────────────────────────────────────────────────────── */
+/* ── Events and their JSON (json.c) ─────────────────────────────────────────────────────────── */
 
 struct v2_event {
     enum v2_action action;
@@ -135,8 +135,8 @@ struct v2_event {
     struct v2_node node; /* modified: the event's index, set when it is known */
     struct v2_node before;
     bool has_before;
-    bool has_value; /* the node's value is told */
-    bool refresh;   /* watchers are not told */
+    bool has_value; /* the node's value is reported */
+    bool refresh;   /* watchers are not notified */
 };
 /* The bytes under the key of "/"; the index is the change's revision. Lie in the arena. */
 struct bytes v2_event_encode(struct arena *arena, const struct v2_event *event);

@@ -43,7 +43,7 @@ static bool has_hidden(struct bytes path)
     return false;
 }
 
-static bool is_told(const struct v2_wait *self, const struct v2_event *event)
+static bool is_reported(const struct v2_wait *self, const struct v2_event *event)
 {
     struct bytes watched = self->params.path, path = event->path;
     if (event->refresh)
@@ -65,7 +65,7 @@ static bool is_told(const struct v2_wait *self, const struct v2_event *event)
 static bool offer(struct request *request, const struct v2_event *event)
 {
     struct v2_wait *self = request->data;
-    if (!is_told(self, event))
+    if (!is_reported(self, event))
         return true;
     if (!v2_pass_holds(self->params.pass)) {
         http_exchange_abort(request->exchange);
@@ -89,7 +89,7 @@ static bool offer(struct request *request, const struct v2_event *event)
     return false;
 }
 
-static bool told(struct request *request, const struct v2_event *event)
+static bool on_change(struct request *request, const struct v2_event *event)
 {
     if (event)
         return offer(request, event);
@@ -146,7 +146,7 @@ static err follow_store(struct request *request, const struct past *past)
     int64_t from = MAX(self->next - past->tree_end, past->moved_at + 1);
     const struct v2_feed_spec spec = {
         .path = self->params.path, .base = past->tree_end, .revision = skip_others(request, from)};
-    return v2_feed_join(request, &spec, told);
+    return v2_feed_join(request, &spec, on_change);
 }
 
 static bool follow_tree(struct request *request)
@@ -156,7 +156,7 @@ static bool follow_tree(struct request *request)
     struct past past;
     struct v2_tree_event found;
     if (past_read(view, &past).code || self->next <= past.cleared)
-        return told(request, NULL);
+        return on_change(request, NULL);
     for (unsigned count = 0;
          self->next <= past.tree_end && v2_history_next(view->mvcc, (uint64_t)self->next, &found);
          count++) {

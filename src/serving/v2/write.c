@@ -11,7 +11,7 @@
  * Each write with a time to live takes a new lease. As a rule it does not wait for the grant, so
  * that both entries share a sync. A transaction fails without effect if its lease is missing.
  *
- * In etcd's tree a write is one entry, which is judged when it is applied. */
+ * In etcd's tree a write is one entry, which is checked when it is applied. */
 #include "api/kv.h"
 #include "api/quota.h"
 #include "auth/v2_keys.h"
@@ -188,7 +188,7 @@ static void granted(struct request *request, const struct replica_reply *reply)
  *  - v2 authentication needs the tag on the lease. The rest of such an ID is too short to be
  * unique, and a node on another node's lease would have that node's time;
  *  - the lease may get a longer time than was asked for, or may begin much later than now;
- *  - the quota is near, where the grant has to wait for room like a client's write. */
+ *  - the quota is near, where the grant has to wait for space like a client's write. */
 static bool must_await_grant(const struct v2_write *self, int64_t ttl_s)
 {
     struct front *front = self->request->front;
@@ -311,7 +311,7 @@ static void attempt(struct v2_write *self)
         v2_park_for_move(self->request, attempt_again);
 }
 
-/* As much as a request of etcd 3 may be, with room for its other fields. */
+/* As much as a request of etcd 3 may be, with space for its other fields. */
 static bool is_too_large(const struct front *front, const struct v2_params *params)
 {
     uint64_t most = front->config.max_request_bytes + (512 << 10);
@@ -324,7 +324,7 @@ static int64_t cost_of(struct v2_write *self)
     const struct replica_view *view = front_view(self->request->front);
     const struct v2_params *params = self->input.params;
     bool is_free = v2_action_removes(self->input.action) ||
-                   (!view->disk_full && v2_tree_has_room(view->mvcc, params, &self->arena) &&
+                   (!view->disk_full && v2_tree_has_space(view->mvcc, params, &self->arena) &&
                     v2_home_of(view) == V2_HOME_TREE);
     return is_free ? 0 : (int64_t)(params->path.len + params->value.len);
 }

@@ -21,7 +21,7 @@ struct decision {
     const struct auth_view *view;
     const struct auth_caller *caller;
     const struct auth_user *user;  /* NULL: the caller is no user */
-    int64_t writable_lease;        /* judged already; the puts of a transaction often share one */
+    int64_t writable_lease;        /* checked already; the puts of a transaction often share one */
     struct permission_tree *trees; /* one for each access; NULL: inverted ranges need no tree */
 };
 

@@ -50,12 +50,12 @@ enum auth_rule {
     AUTH_RULE_ALARM,        /* identified to list alarms, root to change them */
     AUTH_RULE_USER_GET,     /* root, or the user itself */
     AUTH_RULE_ROLE_GET,     /* root, or a holder of the role */
-    AUTH_RULE_LOCK,         /* read NAME/; the caller's own key is judged as the write that it is */
-    AUTH_RULE_UNLOCK,       /* write the key */
-    AUTH_RULE_CAMPAIGN,     /* as a lock */
-    AUTH_RULE_PROCLAIM,     /* read and write the leader's key */
-    AUTH_RULE_RESIGN,       /* read and write the leader's key */
-    AUTH_RULE_LEADER,       /* read NAME/ */
+    AUTH_RULE_LOCK,     /* read NAME/; the caller's own key is checked as the write that it is */
+    AUTH_RULE_UNLOCK,   /* write the key */
+    AUTH_RULE_CAMPAIGN, /* as a lock */
+    AUTH_RULE_PROCLAIM, /* read and write the leader's key */
+    AUTH_RULE_RESIGN,   /* read and write the leader's key */
+    AUTH_RULE_LEADER,   /* read NAME/ */
 };
 
 /* While authentication is disabled, only a fenced caller is ever refused.

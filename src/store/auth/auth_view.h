@@ -1,5 +1,5 @@
 /* Users, roles and simple tokens at one moment. The core publishes them in the same view as the
- * keys, so a reader judges a request by the permissions that belong to the data it reads.
+ * keys, so a reader checks a request by the permissions that belong to the data it reads.
  *
  *     tokens ── name ──> users ── slots ──> roles: sorted, merged ranges to read and to write
  *

@@ -24,7 +24,7 @@ void role_unions_free(struct epoch_item *retired)
     free(self);
 }
 
-/* A user's record keeps its address for as long as the table is in use. NULL: there is no room. */
+/* A user's record keeps its address for as long as the table is in use. NULL: there is no space. */
 static struct role_union *place_of(struct role_unions *self, const struct auth_user *user)
 {
     uint64_t home = (uintptr_t)user * UINT64_C(0x9e3779b97f4a7c15) >> 32;

@@ -129,15 +129,15 @@ static err check_freelist(struct walk *self)
         overflow >= file->pages - id)
         return bolt_refuse(self->fault, id, "no freelist");
     TRY(walk_see(self, id, (uint64_t)overflow + 1));
-    uint64_t room = (((uint64_t)overflow + 1) * file->page_bytes - BOLT_HEADER_BYTES) / 8;
+    uint64_t space = (((uint64_t)overflow + 1) * file->page_bytes - BOLT_HEADER_BYTES) / 8;
     const uint8_t *ids = page + BOLT_HEADER_BYTES;
     uint64_t count = bolt_get_le16(page + 10);
     if (count == 0xffff) {
         count = bytes_get_le64(ids);
         ids += 8;
-        room--;
+        space--;
     }
-    if (count > room)
+    if (count > space)
         return bolt_refuse(self->fault, id, "a freelist longer than its pages");
     for (uint64_t i = 0; i < count; i++) {
         uint64_t free_id = bytes_get_le64(ids + i * 8);

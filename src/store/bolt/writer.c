@@ -76,7 +76,7 @@ void bolt_writer_done(struct bolt_writer *self)
 
 /* ── Pages ──────────────────────────────────────────────────────────────────────────────────── */
 
-/* Takes the numbers for a page with so many bytes, and room for it in `out`, zeroed; *ret_at is
+/* Takes the numbers for a page with so many bytes, and space for it in `out`, zeroed; *ret_at is
  * NULL when measuring. */
 static err page_begin(struct bolt_writer *self, size_t bytes, enum bolt_page_kind kind,
                       uint32_t count, uint64_t *ret_id, uint8_t **ret_at)

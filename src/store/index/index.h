@@ -159,7 +159,7 @@ void mvcc_cursor_prefetch_rungs(const struct mvcc_cursor *self);
 size_t mvcc_cursor_key_bytes(const struct mvcc_cursor *self);
 /* Writes the key's mvcc_cursor_key_bytes bytes. */
 void mvcc_cursor_key(const struct mvcc_cursor *self, uint8_t *out);
-/* Replaces the contents of `into` by the key, and leaves room for one more byte. */
+/* Replaces the contents of `into` by the key, and leaves space for one more byte. */
 struct bytes mvcc_cursor_copy_key(const struct mvcc_cursor *self, struct buf *into);
 /* As bytes_compare(the cursor's key, key), without making the key. */
 int mvcc_cursor_compare(const struct mvcc_cursor *self, struct bytes key);

@@ -31,7 +31,7 @@ struct region {
 
 /* Stands at the start of its chunk. */
 struct chunk {
-    struct list node; /* in its class while it has room */
+    struct list node; /* in its class while it has space */
     struct region *region;
     void *freed;           /* each freed object holds the address of the next */
     uint32_t fresh_offset; /* nothing from here on was ever taken */

@@ -16,7 +16,7 @@ struct slab *slab_new(void);
 /* All objects must have been given back. */
 void slab_free(struct slab *self);
 
-/* The room that an object of this size takes. The caller may ask for all of it. */
+/* The space that an object of this size takes. The caller may ask for all of it. */
 size_t slab_round(size_t bytes);
 /* Aligned to 8 bytes. Never fails. */
 void *slab_take(struct slab *self, size_t bytes);

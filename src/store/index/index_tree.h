@@ -67,7 +67,7 @@ struct tree {
     /* Returns the dead word that replaces a live one. Needed only with tree_mark_dead. */
     uint64_t (*kill_word)(void *ctx, uint64_t word, struct mvcc_death death);
     void *ctx;
-    struct tree_entry *entries; /* room to take nodes apart */
+    struct tree_entry *entries; /* space to take nodes apart */
     struct buf scratch;
     struct tree_loader *loader;
 };
@@ -208,7 +208,7 @@ unsigned tree_child_slot(const struct tree_node *node, struct bytes key);
 /* A private node of these entries (the first key of an inner one is not looked at). */
 struct tree_node *tree_build(struct tree *self, unsigned level, const struct tree_entry *entries,
                              unsigned count);
-/* An empty private node with room for so many slots and heap bytes. */
+/* An empty private node with space for so many slots and heap bytes. */
 struct tree_node *tree_node_new(struct tree *self, unsigned level, unsigned slots,
                                 size_t heap_bytes);
 /* The shortest key that is above left and at or below right; lent out of right. */

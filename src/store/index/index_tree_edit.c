@@ -38,7 +38,7 @@ static void tree_relink(struct tree *self, struct tree_path *path, int depth,
         tree_words(path->node[depth - 1])[path->slot[depth - 1]] = (uint64_t)(uintptr_t)node;
 }
 
-/* Makes the node at this depth private, with room for so many more slots and heap bytes. */
+/* Makes the node at this depth private, with space for so many more slots and heap bytes. */
 static struct tree_node *tree_own(struct tree *self, struct tree_path *path, int depth,
                                   unsigned more_slots, size_t more_heap)
 {
@@ -48,7 +48,7 @@ static struct tree_node *tree_own(struct tree *self, struct tree_path *path, int
     size_t heap = old->heap_bytes + more_heap;
     if (private && slots <= old->slots && heap <= old->heap_cap)
         return old;
-    if (private) { /* it grows again within this batch: leave spare room */
+    if (private) { /* it grows again within this batch: leave spare space */
         slots += 8;
         heap += heap / 4;
     }
@@ -139,7 +139,7 @@ static struct tree_node *marker_push_down(struct tree *self, struct tree_path *p
 /* ── Taking nodes apart ─────────────────────────────────────────────────────────────────────── */
 
 /* Appends the node's entries to self->entries at `at`; their keys lie in self->scratch, which must
- * have room (keys of entries made before stay where they are). first: the key that stands for the
+ * have space (keys of entries made before stay where they are). first: the key that stands for the
  * missing one of an inner node's slot 0. */
 static unsigned tree_take_apart(struct tree *self, const struct tree_node *node, unsigned at,
                                 struct bytes first)

@@ -224,10 +224,10 @@ void lease_keys_seek_number(struct lease_keys *self, const struct tree_node *roo
 
 bool lease_keys_valid(const struct lease_keys *self)
 {
-    uint8_t room[LEASE_KEY_BYTES];
+    uint8_t scratch[LEASE_KEY_BYTES];
     if (!mvcc_cursor_valid(&self->at))
         return false;
-    struct bytes end = prefix_end(bytes_of(self->prefix, LEASE_KEY_BYTES), room);
+    struct bytes end = prefix_end(bytes_of(self->prefix, LEASE_KEY_BYTES), scratch);
     return end.len == 0 || mvcc_cursor_compare(&self->at, end) < 0;
 }
 

@@ -182,16 +182,16 @@ static uint32_t hash_bucket(uint32_t hash, const struct mvcc_view *view, enum mv
                             uint64_t *bytes)
 {
     struct mvcc_bucket_cursor cursor;
-    AUTO(buf_done) struct buf room = {0};
+    AUTO(buf_done) struct buf scratch = {0};
     hash = hash_text(hash, mvcc_bucket_name(bucket));
     *bytes += strlen(mvcc_bucket_name(bucket));
     mvcc_bucket_cursor_seek(&cursor, view, bucket, BYTES_NONE);
     for (; mvcc_bucket_cursor_valid(&cursor); mvcc_bucket_cursor_next(&cursor)) {
-        buf_clear(&room);
-        err e = buf_reserve(&room, mvcc_bucket_cursor_key_bytes(&cursor) + 1);
+        buf_clear(&scratch);
+        err e = buf_reserve(&scratch, mvcc_bucket_cursor_key_bytes(&cursor) + 1);
         CHECK(err_ok(e));
-        mvcc_bucket_cursor_key(&cursor, room.data);
-        struct bytes key = {room.data, mvcc_bucket_cursor_key_bytes(&cursor)};
+        mvcc_bucket_cursor_key(&cursor, scratch.data);
+        struct bytes key = {scratch.data, mvcc_bucket_cursor_key_bytes(&cursor)};
         struct bytes value = mvcc_bucket_cursor_value(&cursor);
         if (bucket == MVCC_BUCKET_META && bytes_has_prefix(key, BYTES_LIT(MVCC_META_V2)))
             break;

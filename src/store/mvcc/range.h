@@ -12,7 +12,7 @@
  *
  * Results in key order stream. For other sort targets the walk first collects a reference of 24
  * bytes for each key (with a limit, only a few times the limit), then gives them out sorted; equal
- * values come in key order. Walks share the memory for this (struct mvcc_range_room). A walk that
+ * values come in key order. Walks share the memory for this (struct mvcc_sort_budget). A walk that
  * finds none makes no progress until others are done. So finish a sorted walk promptly; do not keep
  * it open while a client reads.
  *
@@ -44,12 +44,12 @@ struct mvcc_range_pool {
 
 /* The memory that sorted walks share. Small walks have their own part, or they would wait for
  * seconds behind one client's large ones. A walk of a few keys does not count. Thread: any. */
-struct mvcc_range_room {
+struct mvcc_sort_budget {
     pthread_mutex_t lock;
     struct mvcc_range_pool small, large;
 };
 
-void mvcc_range_room_init(struct mvcc_range_room *self, size_t max_bytes);
+void mvcc_sort_budget_init(struct mvcc_sort_budget *self, size_t max_bytes);
 
 struct mvcc_range_options {
     struct mvcc_span span; /* bytes lent until mvcc_range_done */
@@ -67,8 +67,8 @@ struct mvcc_range_options {
      * below the span's key; lent like it; empty: no hint) to the span's end. */
     struct bytes known_from;
     uint64_t known_count;
-    struct mvcc_range_room *room; /* for sorting; NULL: no bound */
-    bool *lacked_room;            /* set whenever the walk has to wait for it; may be NULL */
+    struct mvcc_sort_budget *space; /* for sorting; NULL: no bound */
+    bool *lacked_space;             /* set whenever the walk has to wait for it; may be NULL */
 };
 
 /* Whether a key of the span may be left out. This alone lists the filters. */

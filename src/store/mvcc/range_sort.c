@@ -47,7 +47,7 @@ struct range_sort {
     struct mvcc_range_pool *pool; /* NULL until it needs one */
     struct list in_line;          /* pool->line, if is_in_line */
     bool is_in_line;
-    size_t room_bytes;
+    size_t space_bytes;
     struct sort_ref *refs; /* the first is not used */
     uint32_t cap, used;
     uint32_t free; /* those that were left out, a chain */
@@ -233,11 +233,11 @@ static err sort_settle(struct mvcc_range *self, const struct mvcc_view *view, un
 
 /* ── Collecting ─────────────────────────────────────────────────────────────────────────────── */
 
-void mvcc_range_room_init(struct mvcc_range_room *self, size_t max_bytes)
+void mvcc_sort_budget_init(struct mvcc_sort_budget *self, size_t max_bytes)
 {
-    *self = (struct mvcc_range_room){.lock = PTHREAD_MUTEX_INITIALIZER,
-                                     .small.max_bytes = max_bytes / SMALL_PART,
-                                     .large.max_bytes = max_bytes - max_bytes / SMALL_PART};
+    *self = (struct mvcc_sort_budget){.lock = PTHREAD_MUTEX_INITIALIZER,
+                                      .small.max_bytes = max_bytes / SMALL_PART,
+                                      .large.max_bytes = max_bytes - max_bytes / SMALL_PART};
     list_init(&self->small.line);
     list_init(&self->large.line);
 }
@@ -245,25 +245,25 @@ void mvcc_range_room_init(struct mvcc_range_room *self, size_t max_bytes)
 /* For an older revision, the view's count is only a guess. Either pool bounds the memory. */
 static struct mvcc_range_pool *pool_for(const struct mvcc_range *self, const struct mvcc_view *view)
 {
-    struct mvcc_range_room *room = self->options.room;
-    uint64_t keys_max = room->small.max_bytes / SMALL_WALKS / sizeof(struct sort_ref);
+    struct mvcc_sort_budget *budget = self->options.space;
+    uint64_t keys_max = budget->small.max_bytes / SMALL_WALKS / sizeof(struct sort_ref);
     bool is_small = (self->options.limit > 0 && (uint64_t)self->options.limit <= keys_max) ||
                     mvcc_root_count(view->root, &self->options.span) <= keys_max;
-    return is_small ? &room->small : &room->large;
+    return is_small ? &budget->small : &budget->large;
 }
 
 /* One range may always exceed the shared memory. The others keep theirs and wait until it is
  * done. */
-static bool room_take(struct mvcc_range *self, const struct mvcc_view *view, size_t bytes)
+static bool space_take(struct mvcc_range *self, const struct mvcc_view *view, size_t bytes)
 {
-    struct mvcc_range_room *room = self->options.room;
+    struct mvcc_sort_budget *budget = self->options.space;
     struct range_sort *sort = self->sort;
-    if (!room || sort->cap == 0)
+    if (!budget || sort->cap == 0)
         return true;
     if (!sort->pool)
         sort->pool = pool_for(self, view);
     struct mvcc_range_pool *pool = sort->pool;
-    pthread_mutex_lock(&room->lock);
+    pthread_mutex_lock(&budget->lock);
     bool fits = pool->used_bytes + bytes <= pool->max_bytes;
     if (!fits && !sort->is_in_line) {
         sort->is_in_line = true;
@@ -272,11 +272,11 @@ static bool room_take(struct mvcc_range *self, const struct mvcc_view *view, siz
     bool may_take = fits || pool->line.next == &sort->in_line;
     if (may_take) {
         pool->used_bytes += bytes;
-        sort->room_bytes += bytes;
+        sort->space_bytes += bytes;
     }
-    pthread_mutex_unlock(&room->lock);
-    if (!may_take && self->options.lacked_room)
-        *self->options.lacked_room = true;
+    pthread_mutex_unlock(&budget->lock);
+    if (!may_take && self->options.lacked_space)
+        *self->options.lacked_space = true;
     return may_take;
 }
 
@@ -285,7 +285,7 @@ static bool sort_grow(struct mvcc_range *self, const struct mvcc_view *view)
     struct range_sort *sort = self->sort;
     CHECK(sort->cap <= UINT32_MAX / 2);
     uint32_t cap = sort->cap ? sort->cap * 2 : REFS_FIRST;
-    if (!room_take(self, view, (cap - sort->cap) * sizeof(sort->refs[0])))
+    if (!space_take(self, view, (cap - sort->cap) * sizeof(sort->refs[0])))
         return false;
     sort->refs = reallocarray(sort->refs, cap, sizeof(sort->refs[0]));
     CHECK(sort->refs);
@@ -403,15 +403,15 @@ err range_sort_give(struct mvcc_range *self, const struct mvcc_view *view, unsig
 void range_sort_done(struct mvcc_range *self)
 {
     struct range_sort *sort = self->sort;
-    struct mvcc_range_room *room = self->options.room;
+    struct mvcc_sort_budget *budget = self->options.space;
     if (!sort)
         return;
     if (sort->pool) {
-        pthread_mutex_lock(&room->lock);
-        sort->pool->used_bytes -= sort->room_bytes;
+        pthread_mutex_lock(&budget->lock);
+        sort->pool->used_bytes -= sort->space_bytes;
         if (sort->is_in_line)
             list_remove(&sort->in_line);
-        pthread_mutex_unlock(&room->lock);
+        pthread_mutex_unlock(&budget->lock);
     }
     free(sort->refs);
     free(sort);

@@ -4,7 +4,7 @@
 
 #include "mvcc/range.h"
 
-/* Makes room for the next key. *ret_ready is false, and the budget 0, if the budget ran out or
+/* Makes space for the next key. *ret_ready is false, and the budget 0, if the budget ran out or
  * other ranges hold the memory. */
 err range_sort_prepare(struct mvcc_range *self, const struct mvcc_view *view, unsigned *budget,
                        bool *ret_ready);

@@ -33,8 +33,8 @@
 
 static void store_note_revision(struct mvcc_store *self, const char *name, int64_t revision)
 {
-    uint8_t room[REVISION_KEY_BYTES_MAX];
-    struct bytes value = revision_key_put((struct revision_key){.main = revision}, room);
+    uint8_t scratch[REVISION_KEY_BYTES_MAX];
+    struct bytes value = revision_key_put((struct revision_key){.main = revision}, scratch);
     mvcc_store_bucket_put(self, MVCC_BUCKET_META, bytes_str(name), value);
 }
 

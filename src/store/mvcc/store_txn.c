@@ -26,7 +26,7 @@ int64_t mvcc_txn_end(struct mvcc_store *self)
     return self->revision;
 }
 
-/* Room in the tail for the record that store_append takes next. */
+/* Space in the tail for the record that store_append takes next. */
 static uint8_t *store_blob(struct mvcc_store *self, size_t bytes)
 {
     return tail_blob_reserve(self->tail, bytes);

@@ -15,7 +15,7 @@
  * result's header and the saved dead bits record how far the log was durable at that time. A start
  * refuses a log that ends earlier, because that is rot in the last segment and not a torn write.
  *
- * A plan counts only bytes that are certain to go, and the result's file has no room for more than
+ * A plan counts only bytes that are certain to go, and the result's file has no space for more than
  * the rest. So a cleaning frees at least what it planned, and its result is no larger than a new
  * segment or than its only input. That also bounds its memory, which is one row for each record of
  * the result.
@@ -34,8 +34,9 @@ struct cleaning_limits {
     uint64_t small_bytes;               /* a fuller segment is not rewritten just to merge it */
     uint64_t drop_up_to[SEGMENT_KINDS]; /* by kind: dead records with a greater seq stay */
     unsigned dead_percent;              /* share at which a segment is due */
-    /* For a full disk: pick only the oldest segment that is due. That needs the least room, because
-     * it has the fewest older dead bits to save, and deletions that must stay are the newest. */
+    /* For a full disk: pick only the oldest segment that is due. That needs the least space,
+     * because it has the fewest older dead bits to save, and deletions that must stay are the
+     * newest. */
     bool oldest_only;
 };
 

@@ -54,9 +54,9 @@ uint32_t mvcc_record_crc(const struct mvcc_record *self)
 {
     if (!mvcc_record_is_key_change(self))
         return crc32c(0, self->blob);
-    uint8_t room[REVISION_KEY_BYTES_MAX];
+    uint8_t scratch[REVISION_KEY_BYTES_MAX];
     const struct revision_key key = {self->main, self->sub, self->kind == MVCC_TOMBSTONE};
-    return crc32c(crc32c(0, revision_key_put(key, room)), self->blob);
+    return crc32c(crc32c(0, revision_key_put(key, scratch)), self->blob);
 }
 
 uint64_t mvcc_record_crc_bytes(enum mvcc_kind kind, uint64_t blob_bytes)

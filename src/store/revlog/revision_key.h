@@ -16,13 +16,13 @@ struct revision_key {
 };
 
 static inline struct bytes revision_key_put(struct revision_key key,
-                                            uint8_t room[REVISION_KEY_BYTES_MAX])
+                                            uint8_t scratch[REVISION_KEY_BYTES_MAX])
 {
-    bytes_put_be64(room, (uint64_t)key.main);
-    room[8] = '_';
-    bytes_put_be64(room + 9, key.sub);
-    room[REVISION_KEY_BYTES] = 't';
-    return bytes_of(room, REVISION_KEY_BYTES + (size_t)key.tombstone);
+    bytes_put_be64(scratch, (uint64_t)key.main);
+    scratch[8] = '_';
+    bytes_put_be64(scratch + 9, key.sub);
+    scratch[REVISION_KEY_BYTES] = 't';
+    return bytes_of(scratch, REVISION_KEY_BYTES + (size_t)key.tombstone);
 }
 
 /* False if the length is wrong or the revision is negative. The '_' is not checked. */

@@ -239,7 +239,7 @@ err segment_open_sealed(struct segment_name name, struct segment_owner owner, st
 void segment_free(struct segment *self);
 void segment_unref(struct segment *self);
 
-/* Room for count segments, to be put in by segment_table_put in seq order. */
+/* Space for count segments, to be put in by segment_table_put in seq order. */
 struct segment_table *segment_table_new(unsigned count);
 void segment_table_put(struct segment_table *self, struct segment *segment);
 /* The segment that holds seq in its range; count where none does. */

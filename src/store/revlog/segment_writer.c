@@ -59,7 +59,7 @@ void segment_writer_begin(struct segment_writer *self, struct segment_name name,
     self->out.len = SEGMENT_HEADER_BYTES;
 }
 
-/* Room for n more bytes in the file and in out, or NULL. */
+/* Space for n more bytes in the file and in out, or NULL. */
 static uint8_t *plan(struct segment_writer *self, size_t n, uint64_t *ret_offset)
 {
     uint64_t offset = self->out_offset + self->out.len;

@@ -32,7 +32,7 @@ struct segment_writer {
 void segment_writer_begin(struct segment_writer *self, struct segment_name name,
                           struct segment_owner owner, uint64_t synced, uint64_t nonce,
                           struct bytes map);
-/* Plans one record. False if there is no room: then nothing is planned. */
+/* Plans one record. False if there is no space: then nothing is planned. */
 [[nodiscard]] bool segment_writer_record(struct segment_writer *self,
                                          const struct mvcc_record *record);
 [[nodiscard]] bool segment_writer_frame(struct segment_writer *self,

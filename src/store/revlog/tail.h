@@ -38,7 +38,7 @@ void tail_free(struct tail *self);
  * Returns the stored record, which is valid until it is trimmed and the guards of that time are
  * gone. */
 const struct mvcc_record *tail_append(struct tail *self, const struct mvcc_record *record);
-/* Room for a blob that the caller encodes in place, to be handed to tail_append as record->blob
+/* Space for a blob that the caller encodes in place, to be handed to tail_append as record->blob
  * next (then nothing is copied). Lost if another call comes between. */
 uint8_t *tail_blob_reserve(struct tail *self, size_t bytes);
 

@@ -304,7 +304,7 @@ static err user_set_password(struct state *self, Authpb__User *user, const char 
     if (*plain && !*hashed)
         return user_set_plain_password(self, user, plain);
     struct bytes text = bytes_str(hashed);
-    user->password.data = arena_alloc_bytes(&self->arena, base64_room(text.len));
+    user->password.data = arena_alloc_bytes(&self->arena, base64_capacity(text.len));
     if (!is_standard_base64(hashed) ||
         !err_ok(base64_read(text, user->password.data, &user->password.len)))
         return ERR_NO_PASSWORD_USER;

@@ -1,6 +1,6 @@
 /* Users and roles as they are stored: in the buckets authUsers and authRoles, in etcd's own form,
  * so that snapshots and members of etcd carry the same ones. auth.c also applies the entries that
- * change them. Requests are judged by the faster form in auth_view.h.
+ * change them. Requests are checked by the faster form in auth_view.h.
  *
  * Thread: any, under the guard of the view. */
 #pragma once

@@ -1,6 +1,6 @@
 /* Notes entries that this member refuses and that an older etcd applies. Patch releases of etcd
  * added checks at apply, and the log does not say which release a member runs. To apply such an
- * entry would be a way around permissions, so it is refused and the operator is told. */
+ * entry would be a way around permissions, so it is refused and the operator is notified. */
 #include "state/state_internal.h"
 
 /* Before 3.4.44, 3.5.30 and 3.6.11 etcd checked only the key of a put in a transaction. A few

@@ -79,7 +79,7 @@ size_t membership_voter_count(const struct membership *self);
 /* Voters that have published themselves: what a cluster can count on. */
 size_t membership_started_count(const struct membership *self);
 
-/* Judges a change as every member does when it applies one: removed ids, ids and peer URLs in
+/* Checks a change as every member does when it applies one: removed ids, ids and peer URLs in
  * use, too many learners, unknown ids, promoting what is no learner, in etcd's order.
  * Fails: ERR_MEMBER_NOT_FOUND (also an id once removed), ERR_MEMBER_EXIST, ERR_PEER_URL_EXIST,
  * ERR_TOO_MANY_LEARNERS, ERR_MEMBER_NOT_LEARNER, ERR_LIMIT. */

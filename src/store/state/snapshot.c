@@ -62,7 +62,7 @@ struct snapshot_source {
 
 /* ── The moment ─────────────────────────────────────────────────────────────────────────────── */
 
-/* Appends an entry. Returns the room for its key, which the caller must fill at once. */
+/* Appends an entry. Returns the space for its key, which the caller must fill at once. */
 static uint8_t *small_begin(struct buf *small, enum mvcc_bucket bucket, size_t key_bytes,
                             struct bytes value)
 {
@@ -144,9 +144,9 @@ static err put_meta(struct snapshot_source *self, const struct snapshot_moment *
               conf_state_json(moment->members, &conf));
     small_add(small, MVCC_BUCKET_META, BYTES_LIT("consistent_index"), bytes_of(index, 8));
     if (moment->view->compact_revision >= 0) {
-        uint8_t room[REVISION_KEY_BYTES_MAX];
+        uint8_t scratch[REVISION_KEY_BYTES_MAX];
         const struct revision_key compacted = {.main = moment->view->compact_revision};
-        struct bytes value = revision_key_put(compacted, room);
+        struct bytes value = revision_key_put(compacted, scratch);
         small_add(small, MVCC_BUCKET_META, BYTES_LIT("finishedCompactRev"), value);
         small_add(small, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"), value);
     }
@@ -265,9 +265,9 @@ static err put_change(struct snapshot_source *self, const struct mvcc_view *view
         self->main = row->main;
         sub = self->nth;
     }
-    uint8_t room[REVISION_KEY_BYTES_MAX];
+    uint8_t scratch[REVISION_KEY_BYTES_MAX];
     const struct revision_key key = {record.main, sub, row->kind == MVCC_TOMBSTONE};
-    return bolt_writer_put(&self->writer, revision_key_put(key, room), record.blob);
+    return bolt_writer_put(&self->writer, revision_key_put(key, scratch), record.blob);
 }
 
 /* Writes one entry or ends one bucket. Sets *ret_end at the end of the file. */

@@ -14,7 +14,7 @@
  * 2. All checks of an entry run before its first effect, on the state before it.
  * 3. An entry is applied in slices of a counted budget, on a root that nobody sees; it is
  *    published whole. So state_publish is legal only between entries.
- * 4. While authentication is enabled, a write is judged by the permissions that its author has
+ * 4. While authentication is enabled, a write is checked by the permissions that its author has
  *    when the entry is applied (auth_decide.h).
  * 5. Where stored bytes that an entry needs are corrupt here, this member cannot go on: other
  *    members apply the entry, so none of its errors may stand for it.
@@ -144,7 +144,7 @@ void state_run_outside_backend(struct state *self);
 /* Of the entry done last. Valid until the next state_begin. */
 const struct state_result *state_result_of(const struct state *self);
 
-/* A conf change, judged by membership_check. context as the entry carries it.
+/* A conf change, checked by membership_check. context as the entry carries it.
  * Fails: as membership_check, ERR_SYNTAX of the context: then nothing has changed and raft is to
  * be told node id 0. No entry may be in progress. */
 enum state_conf_type {

@@ -81,7 +81,7 @@ err state_load_members(struct state *self);
 
 /* The check before any write: fails if an alarm forbids it, CORRUPT first. */
 err state_check_alarms(const struct state *self, int64_t cost);
-/* Judges the author of the entry in progress. Fails: as auth_decide. */
+/* Checks the author of the entry in progress. Fails: as auth_decide. */
 err state_check_caller(struct state *self, enum auth_rule rule, const ProtobufCMessage *message);
 /* Both checks, in the order in which etcd makes them. */
 err state_check_write(struct state *self, int64_t cost, enum auth_rule rule,

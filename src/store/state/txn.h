@@ -26,7 +26,7 @@ enum txn_phase { TXN_COMPARE, TXN_CHECK, TXN_EFFECTS, TXN_DONE };
 /* A transaction on the path. */
 struct txn_node {
     const Etcdserverpb__TxnRequest *request;
-    Etcdserverpb__RequestOp **branch; /* once its compares are judged */
+    Etcdserverpb__RequestOp **branch; /* once its compares are checked */
     struct state_op *op;              /* its result; children follow the branch */
     struct txn_node *parent;
     struct txn_node *next;    /* in the order in which they were found */

@@ -34,9 +34,9 @@ static err read_text(struct json_scan *scan, char **ret_text)
     return builder_copy_string(scan->builder, text, ret_text);
 }
 
-static void names_reserve(struct v2_names *self, size_t room, struct arena *arena)
+static void names_reserve(struct v2_names *self, size_t capacity, struct arena *arena)
 {
-    const char **items = ARENA_ARRAY(arena, const char *, room);
+    const char **items = ARENA_ARRAY(arena, const char *, capacity);
     for (size_t i = 0; i < self->count; i++)
         items[i] = self->items[i];
     self->items = items;
@@ -44,18 +44,18 @@ static void names_reserve(struct v2_names *self, size_t room, struct arena *aren
 
 static err read_names(struct json_scan *scan, struct v2_names *names)
 {
-    size_t room = 4;
+    size_t capacity = 4;
     bool more;
     names->count = 0;
-    names_reserve(names, room, scan->builder->arena);
+    names_reserve(names, capacity, scan->builder->arena);
     TRY(json_take(scan, '['));
     TRY(json_first(scan, ']', &more));
     while (more) {
         char *name;
         TRY(read_text(scan, &name));
-        if (names->count == room) {
-            room *= 2;
-            names_reserve(names, room, scan->builder->arena);
+        if (names->count == capacity) {
+            capacity *= 2;
+            names_reserve(names, capacity, scan->builder->arena);
         }
         names->items[names->count++] = name;
         TRY(json_more(scan, ']', &more));

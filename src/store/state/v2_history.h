@@ -34,7 +34,7 @@ struct v2_tree_event {
     enum v2_action action;
     struct v2_tree_node node;   /* `modified` is the event's index */
     struct v2_tree_node before; /* `modified` is 0 if there was none */
-    bool refresh;               /* watchers are not told */
+    bool refresh;               /* watchers are not notified */
 };
 
 /* Raises the tree's index by one. Call it before the change. `event` is NULL for a change of

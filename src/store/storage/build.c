@@ -258,11 +258,11 @@ err storage_build_skip(struct storage_build *self, int64_t revision)
 
 err storage_build_bump(struct storage_build *self, int64_t revision)
 {
-    uint8_t room[REVISION_KEY_BYTES_MAX];
+    uint8_t scratch[REVISION_KEY_BYTES_MAX];
     TRY(storage_build_skip(self, revision));
     return mvcc_store_import_bucket(
         self->store, MVCC_BUCKET_META, BYTES_LIT("scheduledCompactRev"),
-        revision_key_put((struct revision_key){.main = revision}, room));
+        revision_key_put((struct revision_key){.main = revision}, scratch));
 }
 
 static err give_name(struct storage_build *self)

@@ -33,7 +33,7 @@
 #define READ_RETRY_NS           (200 * NS_PER_MS)
 #define CARRY_BYTES_A_ROW       4  /* 65,536 rows a slice */
 #define LAG_SEGMENTS            16 /* less than this is no reason to hurry */
-/* Slices of work for each slice that is written, at most. Freeing a slice's room takes one to copy
+/* Slices of work for each slice that is written, at most. Freeing a slice's space takes one to copy
  * what lives, and the rest for syncs and checkpoints. */
 #define KEEP_UP_SLICES 4
 #define GROWTH_PART    16 /* writes pay that much once a lagging store has grown by this part */
@@ -120,9 +120,10 @@ static void stop(struct storage_store *self, err result)
     store_defragment_end(self, result);
 }
 
-/* Cleaning needs room before it frees any. It begins again in the room of a spare, if one is left.
+/* Cleaning needs space before it frees any. It begins again in the space of a spare, if one is
+ * left.
  */
-static void no_room(struct storage_store *self)
+static void no_space(struct storage_store *self)
 {
     if (!store_spare_remove(self)) {
         stop(self, ERR_DISK_FULL);
@@ -220,7 +221,7 @@ static void save_dead(struct storage_store *self)
         char name[SEGMENT_NAME_BYTES];
         segment_name_print(&older->name, ".dead", name);
         if (!err_ok(store_file_make(self, name, buf_bytes(&bits)))) {
-            no_room(self);
+            no_space(self);
             return;
         }
         files->has_dead_file = true;
@@ -410,7 +411,7 @@ static void copy(struct storage_store *self)
     struct store_clean *clean = &self->clean;
     if (!clean->writer.segment) {
         if (!err_ok(output_begin(self)))
-            no_room(self);
+            no_space(self);
         return;
     }
     err e = read_ahead(self);
@@ -429,7 +430,7 @@ static void copy(struct storage_store *self)
         e = output_publish(self);
     if (!err_ok(e)) {
         output_discard(self);
-        no_room(self);
+        no_space(self);
     }
 }
 

@@ -64,7 +64,7 @@ err store_defragment_reach(struct storage_store *self, unsigned count)
             is_left(self, self->segments[i]) && cleaning_has_dead_value(self->segments[i]);
     if (!has_dead_value)
         return ERR_NOT_FOUND;
-    if (self->disk_full) { /* the cleanings may have made room since the last try */
+    if (self->disk_full) { /* the cleanings may have made space since the last try */
         self->retry_ns = 0;
         while (store_spare_make(self))
             continue;

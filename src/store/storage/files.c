@@ -19,7 +19,7 @@
  * the store each time new segments become larger. */
 #define SMALL_PART 1024
 
-bool store_check(struct storage_store *self, err e, const char *what, const char *file)
+bool store_must_wait(struct storage_store *self, err e, const char *what, const char *file)
 {
     if (err_ok(e))
         return false;
@@ -31,7 +31,7 @@ bool store_check(struct storage_store *self, err e, const char *what, const char
 err store_bulk_write(struct storage_store *self, struct io_bulk *bulk, struct bytes what,
                      uint64_t offset, const char *name)
 {
-    if (store_check(self, io_bulk_write(self->fs, bulk, what, offset), "write", name))
+    if (store_must_wait(self, io_bulk_write(self->fs, bulk, what, offset), "write", name))
         return ERR_DISK_FULL;
     return OK;
 }
@@ -40,16 +40,16 @@ err store_file_create(struct storage_store *self, const char *name, uint64_t all
                       int *ret_file)
 {
     int file;
-    if (store_check(self,
-                    io_open(self->fs, self->dir, name, IO_READ | IO_WRITE | IO_CREATE | IO_TRUNCATE,
-                            FILE_MODE, &file),
-                    "create", name))
+    if (store_must_wait(self,
+                        io_open(self->fs, self->dir, name,
+                                IO_READ | IO_WRITE | IO_CREATE | IO_TRUNCATE, FILE_MODE, &file),
+                        "create", name))
         return ERR_DISK_FULL;
     if (allocate_bytes) {
         err e = io_allocate(self->fs, file, IO_ALLOCATE_GROW, 0, allocate_bytes);
-        if (err_is(e, ERR_UNSUPPORTED)) /* then the room is taken as it is written */
+        if (err_is(e, ERR_UNSUPPORTED)) /* then the space is taken as it is written */
             e = io_truncate(self->fs, file, allocate_bytes);
-        if (store_check(self, e, "allocate", name)) {
+        if (store_must_wait(self, e, "allocate", name)) {
             io_close(self->fs, file);
             store_file_unlink(self, name);
             return ERR_DISK_FULL;
@@ -70,11 +70,11 @@ static err draft_begin(struct storage_store *self, const char *name,
 /* Gives the file its name, or removes it if writing it has failed with e. */
 static err draft_end(struct storage_store *self, const char *name, const char *tmp, int file, err e)
 {
-    if (err_ok(e) && store_check(self, io_sync(self->fs, file), "sync", tmp))
+    if (err_ok(e) && store_must_wait(self, io_sync(self->fs, file), "sync", tmp))
         e = ERR_DISK_FULL;
     io_close(self->fs, file);
     if (err_ok(e) &&
-        store_check(self, io_rename(self->fs, self->dir, tmp, self->dir, name), "rename", name))
+        store_must_wait(self, io_rename(self->fs, self->dir, tmp, self->dir, name), "rename", name))
         e = ERR_DISK_FULL;
     if (!err_ok(e))
         store_file_unlink(self, tmp);
@@ -112,35 +112,35 @@ err store_row_file_make(struct storage_store *self, const struct segment *rows,
 void store_file_unlink(struct storage_store *self, const char *name)
 {
     int file;
-    bool open = self->room_count < STORE_ROOMS &&
+    bool open = self->unlinked_count < STORE_UNLINKED_MAX &&
                 err_ok(io_open(self->fs, self->dir, name, IO_READ | IO_WRITE, 0, &file));
     err e = io_unlink(self->fs, self->dir, name);
     if (!err_ok(e) && !err_is(e, ERR_NOT_FOUND))
         store_fatal(self, "unlink", name, e);
     if (!open)
         return;
-    self->rooms[self->room_count++] = file;
-    self->rooms_named = true;
+    self->unlinked_fds[self->unlinked_count++] = file;
+    self->has_unsynced_unlinks = true;
 }
 
-bool store_room_return(struct storage_store *self)
+bool store_unlinked_free_piece(struct storage_store *self)
 {
-    if (!self->room_count)
+    if (!self->unlinked_count)
         return false;
-    if (self->rooms_named) {
-        self->rooms_named = false;
+    if (self->has_unsynced_unlinks) {
+        self->has_unsynced_unlinks = false;
         store_dir_sync(self);
     } else if (!io_bulk_give_back_some(self->fs, &self->freeing,
-                                       self->rooms[self->room_count - 1])) {
-        io_close(self->fs, self->rooms[--self->room_count]);
+                                       self->unlinked_fds[self->unlinked_count - 1])) {
+        io_close(self->fs, self->unlinked_fds[--self->unlinked_count]);
     }
     return true;
 }
 
-void store_rooms_drop(struct storage_store *self)
+void store_unlinked_close_all(struct storage_store *self)
 {
-    while (self->room_count)
-        io_close(self->fs, self->rooms[--self->room_count]);
+    while (self->unlinked_count)
+        io_close(self->fs, self->unlinked_fds[--self->unlinked_count]);
 }
 
 void store_found_done(struct store_found *self)

@@ -9,14 +9,15 @@
 #include <sys/param.h>
 
 #define RETRY_NS (UINT64_C(200) * 1000 * 1000)
-/* Once the spares are used up, segments are this part of their size, to leave room for cleaning. */
-#define LAST_ROOM_PART 4
+/* Once the spares are used up, segments are this part of their size, to leave space for cleaning.
+ */
+#define LAST_SPACE_PART 4
 /* A flush is as long as the store is behind. For each so many pieces, it keeps one more in flight.
  * With a single one, a snapshot's reads would leave it less of the disk than the log gets. */
 #define DEEPEN_PIECES    8
 #define EXTRA_PIECES_MAX 3
 /* A longer segment takes at most this part of the free disk space. */
-#define FREE_ROOM_PART 64
+#define FREE_SPACE_PART 64
 
 void store_conf_state_set(struct mvcc_frame *frame, const struct mvcc_frame *from)
 {
@@ -69,7 +70,7 @@ bool store_spare_remove(struct storage_store *self)
     spare_name(self->spares[0].number, name);
     self->spares[0] = self->spares[--self->spare_count];
     store_file_unlink(self, name);
-    store_rooms_drop(self);
+    store_unlinked_close_all(self);
     self->disk_full = true;
     return true;
 }
@@ -86,19 +87,19 @@ static bool spare_shrink(struct storage_store *self, uint64_t bytes)
     spare_name(spare->number, name);
     int file;
     err e = io_open(self->fs, self->dir, name, IO_READ | IO_WRITE, 0, &file);
-    if (store_check(self, e, "open", name))
+    if (store_must_wait(self, e, "open", name))
         return false;
     spare->bytes -= bytes;
     e = io_truncate(self->fs, file, spare->bytes);
     io_close(self->fs, file);
-    store_rooms_drop(self);
-    return !store_check(self, e, "truncate", name) || store_spare_remove(self);
+    store_unlinked_close_all(self);
+    return !store_must_wait(self, e, "truncate", name) || store_spare_remove(self);
 }
 
 /* Gives a file under a .tmp name: a spare that holds need_bytes, or else a new one of `bytes`. A
  * spare that was made when segments were smaller must serve too, or a full disk has no reserve. */
-static err room_take(struct storage_store *self, uint64_t need_bytes, uint64_t bytes,
-                     char name[STORE_FILE_NAME_BYTES], uint64_t *ret_bytes, int *ret_file)
+static err space_take(struct storage_store *self, uint64_t need_bytes, uint64_t bytes,
+                      char name[STORE_FILE_NAME_BYTES], uint64_t *ret_bytes, int *ret_file)
 {
     for (unsigned i = 0; i < self->spare_count; i++) {
         struct store_spare spare = self->spares[i];
@@ -106,7 +107,7 @@ static err room_take(struct storage_store *self, uint64_t need_bytes, uint64_t b
             continue;
         spare_name(spare.number, name);
         err e = io_open(self->fs, self->dir, name, IO_READ | IO_WRITE, 0, ret_file);
-        if (store_check(self, e, "open", name))
+        if (store_must_wait(self, e, "open", name))
             return ERR_DISK_FULL;
         self->spares[i] = self->spares[--self->spare_count];
         *ret_bytes = spare.bytes;
@@ -180,12 +181,12 @@ static uint64_t longer_segment_bytes(const struct storage_store *self)
     uint64_t bytes = MIN(store_segment_bytes(self) * 2, SEGMENT_BYTES_LARGE);
     uint64_t free_bytes = 0;
     if (!self->disk_full && self->tail && tail_is_filling(self->tail))
-        (void)io_free_room(self->fs, self->dir, &free_bytes);
-    return bytes <= free_bytes / FREE_ROOM_PART ? bytes : 0;
+        (void)io_free_space(self->fs, self->dir, &free_bytes);
+    return bytes <= free_bytes / FREE_SPACE_PART ? bytes : 0;
 }
 
 /* Makes the next segment: header and frame in it and synced, then its name. */
-static err open_next(struct storage_store *self, size_t room, const struct mvcc_frame *frame)
+static err open_next(struct storage_store *self, size_t capacity, const struct mvcc_frame *frame)
 {
     CHECK(!self->is_open && frame->seq <= self->written_seq);
     struct segment_name name = {self->written_seq + 1, SEGMENT_OPEN, 0};
@@ -194,18 +195,18 @@ static err open_next(struct storage_store *self, size_t room, const struct mvcc_
         if (last->name.first == name.first) /* it holds frames alone: this one replaces it */
             name.generation = last->name.generation + 1;
     }
-    uint64_t need = SEGMENT_HEADER_BYTES + mvcc_frame_bytes(frame) + room;
+    uint64_t need = SEGMENT_HEADER_BYTES + mvcc_frame_bytes(frame) + capacity;
     uint64_t bytes = store_segment_bytes(self);
     if (self->disk_full)
-        bytes = whole_blocks(bytes / LAST_ROOM_PART);
+        bytes = whole_blocks(bytes / LAST_SPACE_PART);
     if (bytes < need)
         bytes = whole_blocks(need);
     char tmp[STORE_FILE_NAME_BYTES], seg[SEGMENT_NAME_BYTES];
     segment_name_print(&name, ".seg", seg);
     struct io_bulk bulk = {0};
     uint64_t longer = longer_segment_bytes(self);
-    if (longer <= bytes || !err_ok(room_take(self, longer, longer, tmp, &bytes, &bulk.file)))
-        TRY(room_take(self, need, bytes, tmp, &bytes, &bulk.file));
+    if (longer <= bytes || !err_ok(space_take(self, longer, longer, tmp, &bytes, &bulk.file)))
+        TRY(space_take(self, need, bytes, tmp, &bytes, &bulk.file));
     void *address;
     err e = io_map(self->fs, bulk.file, IO_MAP_READ | IO_MAP_RANDOM, 0, bytes, &address);
     if (!err_ok(e))
@@ -308,14 +309,15 @@ static err seal(struct storage_store *self)
 }
 
 /* A segment that frames alone have filled: the next one replaces it under a higher generation. */
-static err replace_empty(struct storage_store *self, size_t room, const struct mvcc_frame *frame)
+static err replace_empty(struct storage_store *self, size_t capacity,
+                         const struct mvcc_frame *frame)
 {
     store_sync_now(self);
     struct segment *empty = self->writer.segment;
     struct segment_writer writer = self->writer;
     struct io_bulk file = self->open_file;
     self->is_open = false;
-    err e = open_next(self, room, frame);
+    err e = open_next(self, capacity, frame);
     if (!err_ok(e)) {
         self->writer = writer;
         self->open_file = file;
@@ -328,15 +330,15 @@ static err replace_empty(struct storage_store *self, size_t room, const struct m
     return OK;
 }
 
-err store_roll(struct storage_store *self, size_t room, const struct mvcc_frame *frame)
+err store_roll(struct storage_store *self, size_t capacity, const struct mvcc_frame *frame)
 {
     if (self->is_open) {
         TRY(planned_write(self));
         if (self->writer.rows == 0)
-            return replace_empty(self, room, frame);
+            return replace_empty(self, capacity, frame);
         TRY(seal(self));
     }
-    return open_next(self, room, frame);
+    return open_next(self, capacity, frame);
 }
 
 bool store_wants_write(const struct storage_store *self)
@@ -344,11 +346,11 @@ bool store_wants_write(const struct storage_store *self)
     return self->has_want || self->want_seq > self->written_seq;
 }
 
-/* Plans about one slice of records from the tail. If a record does not fit, *ret_room is its size.
+/* Plans about one slice of records from the tail. If a record does not fit, *ret_space is its size.
  * The guard protects the tail's directory; unwritten records are never trimmed. */
-static void plan_records(struct storage_store *self, size_t *ret_room)
+static void plan_records(struct storage_store *self, size_t *ret_space)
 {
-    *ret_room = 0;
+    *ret_space = 0;
     epoch_enter(self->config.epoch, self->slot);
     /* A frame stands right behind the last record that it closes. */
     uint64_t to = self->has_want ? self->want.seq : self->want_seq;
@@ -358,7 +360,7 @@ static void plan_records(struct storage_store *self, size_t *ret_room)
         CHECK(record != NULL);
         DCHECK(record->crc == mvcc_record_crc(record));
         if (!segment_writer_record(&self->writer, record)) {
-            *ret_room = mvcc_record_bytes(record->blob.len);
+            *ret_space = mvcc_record_bytes(record->blob.len);
             break;
         }
         self->log_deletions += record->kind == MVCC_TOMBSTONE || record->kind == MVCC_BUCKET_DELETE;
@@ -397,12 +399,12 @@ static err write_some(struct storage_store *self)
     while (store_wants_write(self) && written < STORE_BEGIN_BYTES) {
         if (!self->is_open)
             TRY(store_roll(self, 0, &self->frame));
-        size_t room;
-        plan_records(self, &room);
+        size_t capacity;
+        plan_records(self, &capacity);
         written += segment_writer_planned(&self->writer).len;
         TRY(planned_write(self));
-        if (room)
-            TRY(store_roll(self, room, &self->frame));
+        if (capacity)
+            TRY(store_roll(self, capacity, &self->frame));
         else if (self->has_want && self->written_seq == self->want.seq)
             TRY(write_frame(self));
         if (self->unsynced_bytes >= STORE_UNSYNCED_BYTES)
@@ -422,7 +424,7 @@ bool store_write(struct storage_store *self)
         return false;
     if (err_ok(write_some(self))) {
         /* On a copy-on-write filesystem a write can fail while all spares exist. No new spare
-         * would then report that the disk has room again. */
+         * would then report that the disk has space again. */
         if (self->spare_count == STORE_SPARES)
             self->disk_full = false;
         return true;

@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RUN_BYTES   ((size_t)2 << 20)
-#define PREV_UNTOLD UINT64_MAX
+#define RUN_BYTES       ((size_t)2 << 20)
+#define PREV_UNREPORTED UINT64_MAX
 
 /* The value of an item of by_key. */
 struct noted_change {
@@ -56,7 +56,7 @@ static err note(struct sorted_import *self, const struct mvcc_import *change, ui
 err sorted_import_note(void *ctx, const struct mvcc_import *change)
 {
     struct sorted_import *self = ctx;
-    return note(self, change, mvcc_store_seq(self->store) + ++self->noted_count, PREV_UNTOLD);
+    return note(self, change, mvcc_store_seq(self->store) + ++self->noted_count, PREV_UNREPORTED);
 }
 
 err sorted_import_append_linked(void *ctx, const struct mvcc_import *change, uint64_t prev,
@@ -121,7 +121,7 @@ static err head_take(struct sorted_import *self, struct checkpoint_head *ret_hea
         last = change_of(item);
         if (last.prev == 0) /* the key had left the sender's index */
             count = rung_count = 0;
-        else if (last.prev != PREV_UNTOLD && last.prev != before)
+        else if (last.prev != PREV_UNREPORTED && last.prev != before)
             return ERR_CORRUPT;
         if (count > 0 && count % MVCC_LADDER_STEP == 0) {
             self->rungs =

@@ -148,20 +148,20 @@ bool storage_store_begin(struct storage_store *self)
     if (store_files_reclaim(self))
         any = true;
     if (self->disk_full)
-        store_rooms_drop(self);
+        store_unlinked_close_all(self);
     if (!store_wants_write(self))
         return any || self->want_sync || self->defragment.wanted;
     uint64_t from_ns = store_now_ns(self);
     uint64_t before = self->written_seq, index_before = self->frame.index;
     bool full_before = self->disk_full;
-    bool room = store_write(self);
+    bool fits = store_write(self);
     bool moved = self->written_seq != before || self->frame.index != index_before ||
                  self->disk_full != full_before;
     if (moved) {
         store_reply(self);
         store_note_commit(store_now_ns(self) - from_ns);
     }
-    return any || room || moved;
+    return any || fits || moved;
 }
 
 void storage_store_finish(struct storage_store *self)
@@ -179,7 +179,7 @@ void storage_store_finish(struct storage_store *self)
         store_scrub_slice(self, &store_reply(self)->status.scrub);
         store_reply(self)->status.scrubbed = true;
     }
-    if (self->disk_full != self->disk_full_told)
+    if (self->disk_full != self->disk_full_reported)
         store_reply(self);
     struct store_reply *reply = self->reply;
     if (!reply)
@@ -188,13 +188,13 @@ void storage_store_finish(struct storage_store *self)
     CHECK(self->synced_seq <= self->frame.seq && self->frame.seq <= self->written_seq);
     DCHECK(self->synced_index <= self->frame.index);
     self->reply = NULL;
-    self->disk_full_told = self->disk_full;
+    self->disk_full_reported = self->disk_full;
     reply->status.written_seq = self->written_seq;
     reply->status.written_index = self->frame.index;
     reply->status.synced_seq = self->synced_seq;
     reply->status.synced_index = self->synced_index;
     reply->status.disk_full = self->disk_full;
-    (void)io_free_room(self->fs, self->dir, &reply->status.disk_free_bytes);
+    (void)io_free_space(self->fs, self->dir, &reply->status.disk_free_bytes);
     store_note_free_space(reply->status.disk_free_bytes);
     mailbox_post(self->config.completions, &reply->base.node);
 }
@@ -203,25 +203,25 @@ bool storage_store_work(struct storage_store *self)
 {
     if (self->clean.borrows && store_clean_work(self))
         return true;
-    if (store_room_return(self) || store_spare_make(self))
+    if (store_unlinked_free_piece(self) || store_spare_make(self))
         return true;
     if (store_checkpoint_work(self))
         return true;
     return store_clean_work(self);
 }
 
-/* A write that waits for room leaves no idle moment, and only cleaning can make that room. This
+/* A write that waits for space leaves no idle moment, and only cleaning can make that space. This
  * cleans one segment at most, because the core must then let go of it. */
-static void clean_for_room(struct storage_store *self)
+static void clean_for_space(struct storage_store *self)
 {
     while (store_clean_work(self))
-        store_rooms_drop(self);
+        store_unlinked_close_all(self);
 }
 
 void storage_store_keep_up(struct storage_store *self)
 {
     if (self->disk_full && store_wants_write(self))
-        clean_for_room(self);
+        clean_for_space(self);
     store_checkpoint_keep_up(self);
     uint64_t slices = store_clean_slices_owed(self);
     if (self->disk_full)
@@ -422,7 +422,7 @@ void storage_store_free(struct storage_store *self)
     jobs_drop(self);
     (void)store_files_reclaim(self);
     store_clean_inputs_free(self);
-    store_rooms_drop(self);
+    store_unlinked_close_all(self);
     if (self->has_reader) {
         checkpoint_reader_done(&self->reader);
         store_unmap(self, bytes_of(self->reader_map, self->reader_map_bytes));

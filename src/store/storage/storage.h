@@ -14,7 +14,7 @@
  *
  * Cleaning and checkpoints run on this thread between flushes, in slices of 256 KiB. So all bulk
  * writing goes through one paced writer (io/bulk.h), and flushing, sealing and cleaning need no
- * lock. The room of deleted files is given back in slices too. After each slice the thread rests
+ * lock. The space of deleted files is given back in slices too. After each slice the thread rests
  * for as long as the slice took. A flush waits for one slice at most, unless writes outrun
  * checkpoints or cleaning.
  *
@@ -23,13 +23,13 @@
  *     F-L-G.dead              dead bits of a segment, made before tombstones are dropped behind it
  *     SEQ.checkpoint          the two newest (revlog/checkpoint.h)
  *     origin                  its log and what its data began with (origin_mark.h)
- *     spare-N.tmp             room taken ahead: two segments, the reserve of a full disk
+ *     spare-N.tmp             space taken ahead: two segments, the reserve of a full disk
  *     mended.damaged          the last checkpoint that the scrub found damaged, for people
  *     *.tmp                   unfinished; removed when the store is opened
  *
  * Failure. A failed write or sync ends the process through `fatal`. A full disk is no failure:
  * status.disk_full says that no spare could be made. Flushes continue in the reserve, and wait when
- * that is used up. Sealing and cleaning take the room of a spare if they find no other.
+ * that is used up. Sealing and cleaning take the space of a spare if they find no other.
  *
  * The simulator calls the store's steps itself instead of starting the thread.
  *
@@ -151,7 +151,7 @@ struct storage_store_status {
     uint64_t written_index;   /* of the newest frame that is written */
     uint64_t synced_seq;      /* closed by the newest frame that is durable */
     uint64_t synced_index;    /* of that frame */
-    bool disk_full;           /* no room for a further segment: the reserve is in use */
+    bool disk_full;           /* no space for a further segment: the reserve is in use */
     uint64_t disk_free_bytes; /* 0: none, or unknown */
     bool defragmented;        /* answers storage_store_defragment: begun */
     bool cleaned;             /* and ended, with: */
@@ -175,7 +175,7 @@ void storage_store_finish(struct storage_store *self);
 bool storage_store_work(struct storage_store *self);
 /* After a write: does the work that cannot wait for an idle moment, in proportion to the bytes that
  * were written. Otherwise steady writers would outrun cleaning and fill the disk, because the quota
- * does not count dead bytes. It also cleans while a write waits for room. Follow it with
+ * does not count dead bytes. It also cleans while a write waits for space. Follow it with
  * storage_store_finish. */
 void storage_store_keep_up(struct storage_store *self);
 
@@ -191,7 +191,7 @@ void storage_store_register_metrics(void);
  *     DATA/member/store/%016x           a store, named by the applied index it began with
  *                       %016x.staged    one that was received or imported, whole and synced, until
  *                                       the log has its record
- *                       %016x.new       one that is being built (store_build.h)
+ *                       %016x.new       one that is being built (build.h)
  *                       %016x.aside     one that another etcd has left behind; kept for people
  *                       %016x.damaged   the last one that was replaced for damage; likewise
  *

@@ -19,7 +19,7 @@
 #define STORE_BEGIN_NS        (100 * NS_PER_MS)    /* or a slow disk would seem hung */
 #define STORE_UNSYNCED_BYTES  ((uint64_t)16 << 20) /* a start distrusts no more than that */
 #define STORE_SPARES          2
-#define STORE_ROOMS           16 /* unlinked files whose room is given back piece by piece */
+#define STORE_UNLINKED_MAX    16 /* unlinked files whose space is given back piece by piece */
 #define STORE_FILE_NAME_BYTES 96
 #define STORE_UNFINISHED      ".new" /* behind the name of a directory that is being built */
 
@@ -89,7 +89,7 @@ struct store_clean {
     bool due;      /* something changed since nothing was found */
     bool is_held;  /* see storage_store_hold_cleaning */
     bool blocked;  /* damaged bytes were found; left for the operator */
-    bool borrows;  /* a spare was removed to make room for the next result */
+    bool borrows;  /* a spare was removed to make space for the next result */
     unsigned next; /* CLEAN_SAVE_DEAD: index of the older segment */
     struct cleaning_plan plan;
     struct cleaning_run run;
@@ -199,13 +199,13 @@ struct storage_store {
     unsigned spare_count;
     uint32_t spare_number;
     uint64_t expected_bytes; /* of a store that is being built; sets the size of its segments */
-    int rooms[STORE_ROOMS];
-    unsigned room_count;
+    int unlinked_fds[STORE_UNLINKED_MAX];
+    unsigned unlinked_count;
     struct io_bulk_freeing freeing;
-    bool rooms_named;    /* their unlinking is not durable yet */
-    uint64_t rest_to_ns; /* no work before; 0 once no work is left */
+    bool has_unsynced_unlinks; /* their unlinking is not durable yet */
+    uint64_t rest_to_ns;       /* no work before; 0 once no work is left */
     bool disk_full;
-    bool disk_full_told;
+    bool disk_full_reported;
     uint64_t retry_ns; /* not before */
     struct store_reply *reply;
 
@@ -263,10 +263,10 @@ static inline size_t store_slice_bytes(const struct storage_store *self)
     return (size_t)io_bulk_piece_bytes(self->fs);
 }
 
-/* store_file.c */
+/* files.c */
 /* Returns true for a full disk or a lack of descriptors, after which the caller tries again. Any
  * other error is fatal. */
-bool store_check(struct storage_store *self, err e, const char *what, const char *file);
+bool store_must_wait(struct storage_store *self, err e, const char *what, const char *file);
 /* Fails: ERR_DISK_FULL. */
 err store_bulk_write(struct storage_store *self, struct io_bulk *bulk, struct bytes what,
                      uint64_t offset, const char *name);
@@ -278,12 +278,12 @@ err store_row_file_make(struct storage_store *self, const struct segment *rows,
                         const struct segment_name *name);
 err store_file_create(struct storage_store *self, const char *name, uint64_t allocate_bytes,
                       int *ret_file);
-/* What it takes on the disk is given back by store_room_return. */
+/* What it takes on the disk is given back by store_unlinked_free_piece. */
 void store_file_unlink(struct storage_store *self, const char *name);
 /* Gives back a piece. False: there is none. */
-bool store_room_return(struct storage_store *self);
-/* Gives all room back at once, because a write waits for it. */
-void store_rooms_drop(struct storage_store *self);
+bool store_unlinked_free_piece(struct storage_store *self);
+/* Gives all space back at once, because a write waits for it. */
+void store_unlinked_close_all(struct storage_store *self);
 void store_found_done(struct store_found *self);
 void store_dir_sync(struct storage_store *self);
 /* The whole file, for reading. */
@@ -302,7 +302,7 @@ uint64_t store_small_bytes(const struct storage_store *self);
 bool store_preload(struct storage_store *self);
 uint64_t store_nonce(struct storage_store *self);
 
-/* store_write.c */
+/* flush.c */
 void store_conf_state_set(struct mvcc_frame *frame, const struct mvcc_frame *from);
 /* Writes at most STORE_BEGIN_BYTES of what is wanted. False: the disk is full, try later. */
 bool store_write(struct storage_store *self);
@@ -311,18 +311,18 @@ void store_sync_now(struct storage_store *self);
 /* Writes the newest frame again after it has been synced, so that the next start knows it was
  * durable. */
 void store_frame_again(struct storage_store *self);
-/* Seals the open segment where it has records, and opens the next with the frame in front and room
+/* Seals the open segment where it has records, and opens the next with the frame in front and space
  * for so many bytes. Fails: ERR_DISK_FULL. */
-err store_roll(struct storage_store *self, size_t room, const struct mvcc_frame *frame);
+err store_roll(struct storage_store *self, size_t capacity, const struct mvcc_frame *frame);
 /* Makes a spare where one is missing. False: none is, or none can be made now. */
 bool store_spare_make(struct storage_store *self);
-/* Removes a spare, so that other files can use its room. Returns false if there is none. */
+/* Removes a spare, so that other files can use its space. Returns false if there is none. */
 bool store_spare_remove(struct storage_store *self);
 /* A sealed segment over the files of this name. Fails: ERR_CORRUPT, ERR_MISMATCH, ERR_NOT_FOUND. */
 err store_sealed_open(struct storage_store *self, const struct segment_name *name,
                       struct segment_dead *dead, struct segment **ret_segment);
 
-/* store_checkpoint.c */
+/* checkpoints.c */
 bool store_checkpoint_work(struct storage_store *self);
 /* Does the work on checkpoints that cannot wait for an idle moment. If writers could outrun
  * checkpoints, the replay at the next start would have no bound. */

@@ -275,10 +275,10 @@ bool watch_stream_notify(struct watch_hub *hub, struct watch_stream *self, uint3
         /* A newer watcher's `created` response named a later revision; progress must not go
          * back. */
         bool is_new = watcher->least > hub->delivered + 1;
-        if (!watcher->told && watcher->place == WATCHER_LIVE && !is_new &&
+        if (!watcher->reported && watcher->place == WATCHER_LIVE && !is_new &&
             !waits_for_future(hub, watcher))
             hub->ops->progress(self->owner, watcher->id, hub->delivered);
-        watcher->told = watcher->told && busy;
+        watcher->reported = watcher->reported && busy;
     }
     return false;
 }
@@ -345,7 +345,7 @@ static err serve_walks(struct watch_hub *self, const struct mvcc_view *view, uns
 static bool may_serve_cold(const struct watch_hub *self)
 {
     return watch_cold_has_any(&self->cold) && !revlog_reader_is_waiting(self->cold_reader) &&
-           watch_walks_has_room(&self->walks);
+           watch_walks_has_space(&self->walks);
 }
 
 static bool may_catch_up(const struct watch_hub *self)

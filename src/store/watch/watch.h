@@ -1,7 +1,7 @@
 /* The watch hub: keeps watchers and works out their events. Pure: views in, deliveries out.
  *
  *     create ─┬─> live ────── stream is full ──────> waiting <───────────────┐
- *             └─> waiting ─── stream has room ─────> walked ─ stream is full ┘
+ *             └─> waiting ─── stream has space ─────> walked ─ stream is full ┘
  *                                                      └── caught up ──> live
  *     live or walked ── its events are on the disk ──> cold ── fetched ──> walked
  *
@@ -79,7 +79,7 @@ struct watch_ops {
     /* The watcher ends because changes that it needs were compacted. Returns false if the stream is
      * full; the watcher then stays. */
     bool (*compacted)(void *owner, int64_t watch_id, int64_t compact_revision);
-    /* watch_id, or WATCH_ID_ALL, has been told everything up to revision. Never refused. */
+    /* watch_id, or WATCH_ID_ALL, has been sent everything up to revision. Never refused. */
     void (*progress)(void *owner, int64_t watch_id, int64_t revision);
 };
 #define WATCH_ID_ALL INT64_C(-1)
@@ -116,7 +116,7 @@ struct watch_interest;
 
 struct watch_hub_config {
     uint64_t seed;          /* of hashes: a client must not know it */
-    struct mvcc_pins *pins; /* the store's, where one of them holds what is yet to be told. NULL: no
+    struct mvcc_pins *pins; /* the store's, where one of them holds what is yet to be sent. NULL: no
                              * change is ever dropped */
     const struct watch_ops *ops;
     struct mvcc_reader (*reader_of)(void *owner); /* names a stream that is behind. May be NULL */
@@ -156,7 +156,7 @@ err watch_hub_fault(const struct watch_hub *self);
  * only be freed, or have streams freed. */
 void watch_hub_leave_store(struct watch_hub *self);
 /* Goes on in another store with the same history. Each watcher is treated as if it had just been
- * created for the first revision that it has not been told. */
+ * created for the first revision that it has not been sent. */
 void watch_hub_enter_store(struct watch_hub *self, struct mvcc_pins *pins,
                            const struct mvcc_view *view, uint64_t now_ms);
 

@@ -2,7 +2,7 @@
  *
  *     READ ── rows from the start of a revision to the end of one: several revisions stay within
  *      │      bounds by number and bytes, a larger one comes alone and whole
- *     MATCH ─ each change: its key ─> ranges; each range gathers which changes it is told of
+ *     MATCH ─ each change: its key ─> ranges; each range gathers which changes it is notified of
  *      │ ▲    (one revision at a time, unless the chunk makes batches)
  *     SEND ── each of those ranges: one response, made once, to all of its watchers
  *
@@ -98,7 +98,7 @@ void watch_chunk_begin(struct watch_chunk *self, unsigned place, uint64_t first_
     self->revision_begin = 0;
     self->long_revision = 0;
     self->at_change = self->kept_count = 0;
-    self->key_matched = self->is_told = self->sending = false;
+    self->key_matched = self->is_reported = self->sending = false;
     clear_pendings(self);
 }
 
@@ -248,18 +248,18 @@ static err check_before(struct watch_chunk *self, const struct mvcc_view *view)
     return mark_if_cold(change, e.code ? e : revlog_slice_checked());
 }
 
-/* The change at hand is told to the watchers of a range. Never misses. */
+/* The change at hand is sent to the watchers of a range. Never misses. */
 static err match_range(struct watch_hub *hub, struct watch_chunk *self,
                        const struct mvcc_view *view, uint32_t number)
 {
     if (!watch_ranges_at(&hub->ranges, number)->watchers[self->list])
         return OK;
-    if (!self->is_told)
+    if (!self->is_reported)
         TRY(check_before(self, view));
     const struct chunk_change *change = &self->changes[self->at_change];
     struct chunk_pending *pending = pending_of(hub, self, number);
     unsigned kind = kind_of(change);
-    self->is_told = true;
+    self->is_reported = true;
     pending->last_seq = change->row.seq;
     pending->last_revision = change->row.main;
     pending->counts[kind]++;
@@ -277,7 +277,7 @@ static void next_change(struct watch_chunk *self)
     if (self->ref_count > 1 && self->refs[self->ref_count - 1].change == self->kept_count)
         self->changes[self->kept_count++] = self->changes[self->at_change];
     self->at_change++;
-    self->key_matched = self->is_told = false;
+    self->key_matched = self->is_reported = false;
 }
 
 static void move_to_range(struct watch_hub *hub, struct watch_chunk *self, uint32_t number)
@@ -550,7 +550,7 @@ static err deliver(struct watch_hub *hub, struct watch_chunk *self, const struct
         stream->blocked = !taken;
     }
     if (taken) {
-        watcher_note_told(watcher, pending->last_revision);
+        watcher_note_sent(watcher, pending->last_revision);
         watcher->has_turn = false;
         hub->events += share.count;
         if (self->place == WATCHER_LIVE)

@@ -147,7 +147,7 @@ static void resume(struct watch_hub *hub, struct cold_group *group, unsigned *bu
 
 err watch_cold_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
 {
-    while (*budget > 0 && watch_cold_has_any(&hub->cold) && watch_walks_has_room(&hub->walks)) {
+    while (*budget > 0 && watch_cold_has_any(&hub->cold) && watch_walks_has_space(&hub->walks)) {
         struct cold_group *group = group_of(hub->cold.groups.next);
         if (group->read_count < group->count)
             TRY(read_event(hub, group, view, budget));

@@ -1,5 +1,5 @@
 /* Events of watchers, made out of stored changes: which change of a run of changes a watcher is
- * told of, and the bytes of etcd's mvccpb.Event around the stored ones.
+ * notified of, and the bytes of etcd's mvccpb.Event around the stored ones.
  *
  *     field 11 of WatchResponse:  5a len [08 01] 12 len <stored KeyValue [18 mod_revision]>
  *                                        [1a len <stored KeyValue before>]
@@ -69,7 +69,7 @@ static inline bool watch_is_event(const struct revlog_row *row)
 struct watch_reader {
     struct mvcc_span span; /* bytes lent as long as the reader */
     unsigned flags;        /* filters and WATCH_PREV_KV count */
-    int64_t least;         /* the least revision that it may be told */
+    int64_t least;         /* the least revision that it may be sent */
     int64_t floor;         /* events up to this revision have no previous value */
     uint64_t next, last;   /* seqs */
     uint64_t unchecked;    /* the values of this seq's event are not checksummed; 0: none */

@@ -18,7 +18,7 @@
 
 enum watcher_place {
     WATCHER_FREE,
-    WATCHER_LIVE,    /* told of each change as it comes; in its range's live list */
+    WATCHER_LIVE,    /* notified of each change as it comes; in its range's live list */
     WATCHER_WAITING, /* behind; in its stream's `waiting` until that takes more */
     WATCHER_COLD,    /* behind; in hub.cold until its next events are in memory */
     WATCHER_WALKED,  /* behind; in its range's walked list; this and up: the walk's number */
@@ -41,10 +41,10 @@ struct watcher {
     uint32_t stream : 24;
     uint32_t flags : 5;
     uint32_t has_turn : 1; /* it has joined a walk, and has had no delivery since */
-    uint32_t told : 1;     /* events since the last timed progress */
+    uint32_t reported : 1; /* events since the last timed progress */
     uint32_t ordered : 1;  /* for a future revision */
     int64_t id;
-    int64_t least; /* the least revision that it may still be told */
+    int64_t least; /* the least revision that it may still be sent */
 };
 static_assert(WATCHERS_MAX < WATCHER_MASK, "a watcher's number fits");
 static_assert(sizeof(struct watcher) == 32, "memory a watcher");
@@ -76,7 +76,7 @@ struct watch_stream {
     uint64_t late_deliveries;      /* of single revisions by walks, since all were last live */
     uint64_t late_since_ms;        /* the time of the first of these */
     uint32_t entered;    /* watchers that have stopped waiting since the stream last became ready */
-    bool hindmost_first; /* which walk goes first when the stream next has room */
+    bool hindmost_first; /* which walk goes first when the stream next has space */
     /* While in hub.kept: changes after kept_seq are kept for this stream despite compactions. */
     uint64_t kept_since_ms;
     uint64_t kept_seq;
@@ -115,7 +115,7 @@ struct chunk_change {
     bool is_cold; /* the previous value could not be measured or checked without the disk */
 };
 
-/* Which changes a range is told of: a chain of places in the chunk. */
+/* Which changes a range is notified of: a chain of places in the chunk. */
 struct chunk_ref {
     uint32_t change;
     uint32_t next; /* 0: the last */
@@ -164,7 +164,7 @@ struct watch_chunk {
     struct revlog_ahead read_ahead;
     uint32_t at_change;  /* matching */
     uint32_t at_range;   /* the interval matched last, counted; 0: none */
-    bool is_told;        /* the change at hand, to any range */
+    bool is_reported;    /* the change at hand, to any range */
     bool key_matched;    /* the change's own key has been looked up */
     uint32_t at_pending; /* sending */
     uint32_t at_watcher; /* the next one; 0: the pending is not begun, or done */
@@ -228,8 +228,8 @@ err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigne
 
 /* Whether watch_walks_run can do anything now. */
 bool watch_walks_may_run(const struct watch_hub *hub);
-bool watch_walks_has_room(const struct watch_walks *self);
-/* A new walk without watchers. Needs room. */
+bool watch_walks_has_space(const struct watch_walks *self);
+/* A new walk without watchers. Needs space. */
 struct watch_walk *watch_walks_repeat(struct watch_walks *self, const struct cold_run *run);
 void watch_walk_join(struct watch_hub *hub, uint32_t number, struct watch_walk *walk);
 
@@ -313,7 +313,7 @@ struct watch_hub {
     struct watch_chunk live;
     struct watch_walks walks;
     struct watch_cold cold;
-    struct mvcc_pin pin;      /* on the last change before all that is yet to be told */
+    struct mvcc_pin pin;      /* on the last change before all that is yet to be sent */
     int64_t compact_revision; /* of the last view */
     uint64_t now_ms;
     uint64_t delivered_seq;
@@ -338,18 +338,18 @@ static inline struct watch_walk *watch_walk_at(struct watch_hub *self, unsigned 
 uint32_t watch_stream_find(const struct watch_hub *hub, const struct watch_stream *self,
                            int64_t id);
 void watch_stream_add(struct watch_hub *hub, struct watch_stream *self, uint32_t number);
-/* Queues a watcher of the stream until the stream has room. */
+/* Queues a watcher of the stream until the stream has space. */
 void watch_stream_wait(struct watch_hub *hub, struct watch_stream *self, uint32_t number);
 struct watch_stream *watcher_stream(const struct watch_hub *hub, const struct watcher *watcher);
 /* Moves a watcher; FREE takes it out of its stream too. */
 void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place);
 /* The watcher has had everything up to this revision. */
-void watcher_note_told(struct watcher *watcher, int64_t revision);
-/* The watcher has had everything below `least`, and waits until its stream has room. */
+void watcher_note_sent(struct watcher *watcher, int64_t revision);
+/* The watcher has had everything below `least`, and waits until its stream has space. */
 void watcher_wait(struct watch_hub *hub, uint32_t number, int64_t least);
 /* The same, but it waits in a cold group. */
 void watcher_wait_for_disk(struct watch_hub *hub, uint32_t number, int64_t least);
-/* Changes that the watcher needs are gone. It ends as soon as its stream can be told. */
+/* Changes that the watcher needs are gone. It ends as soon as its stream can be notified. */
 void watcher_compacted(struct watch_hub *hub, uint32_t number, int64_t compact_revision);
-/* The newest revision that live watchers have been told or are about to be. */
+/* The newest revision that live watchers have been sent or are about to be. */
 int64_t watch_hub_read(const struct watch_hub *self);

@@ -342,9 +342,9 @@ void watch_ranges_init(struct watch_ranges *self, uint64_t seed, struct watch_in
 {
     *self = (struct watch_ranges){.seed = seed, .interest = interest};
     for (size_t i = 0; i < CLASSES; i++) {
-        size_t room = (i + 1) * CLASS_STEP_BYTES;
-        watch_slab_init(&self->slabs[i], sizeof(struct watch_range) + room);
-        watch_slab_init(&self->slabs[CLASSES + i], sizeof(struct watch_interval) + room);
+        size_t capacity = (i + 1) * CLASS_STEP_BYTES;
+        watch_slab_init(&self->slabs[i], sizeof(struct watch_range) + capacity);
+        watch_slab_init(&self->slabs[CLASSES + i], sizeof(struct watch_interval) + capacity);
     }
 }
 

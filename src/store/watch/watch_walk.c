@@ -57,7 +57,7 @@ static unsigned free_count(const struct watch_walks *self)
     return count;
 }
 
-bool watch_walks_has_room(const struct watch_walks *self)
+bool watch_walks_has_space(const struct watch_walks *self)
 {
     return free_count(self) > 0;
 }
@@ -190,7 +190,7 @@ static void alternate_first_walk(struct watch_walks *self, struct watch_stream *
 
 static err enter(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget)
 {
-    while (*budget > 0 && !list_empty(&hub->ready) && watch_walks_has_room(&hub->walks)) {
+    while (*budget > 0 && !list_empty(&hub->ready) && watch_walks_has_space(&hub->walks)) {
         struct watch_stream *stream = LIST_ENTRY(hub->ready.next, struct watch_stream, ready_node);
         (*budget)--;
         if (stream->blocked || !watch_stream_has_waiting(stream)) {
@@ -344,7 +344,7 @@ bool watch_walks_may_run(const struct watch_hub *hub)
     for (unsigned i = 0; i < WATCH_WALKS && self->count; i++)
         if (may_go_on(hub, &self->all[i]))
             return true;
-    return (!list_empty(&hub->ready) || next_retry(hub)) && watch_walks_has_room(self);
+    return (!list_empty(&hub->ready) || next_retry(hub)) && watch_walks_has_space(self);
 }
 
 err watch_walks_run(struct watch_hub *hub, const struct mvcc_view *view, unsigned *budget,

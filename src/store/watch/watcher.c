@@ -174,9 +174,9 @@ void watcher_set(struct watch_hub *hub, uint32_t number, unsigned place)
         watcher_free(hub, number);
 }
 
-void watcher_note_told(struct watcher *watcher, int64_t revision)
+void watcher_note_sent(struct watcher *watcher, int64_t revision)
 {
-    watcher->told = true;
+    watcher->reported = true;
     watcher->ordered = watcher->at_floor = false;
     if (!BUG(watch_event_twice))
         watcher->least = revision + 1;

@@ -17,7 +17,7 @@ enum record_kind : uint8_t {
 
 /* ── Writing ────────────────────────────────────────────────────────────────────────────────── */
 
-/* Returns the room for the body. */
+/* Returns the space for the body. */
 static uint8_t *record_begin(enum record_kind kind, size_t body_bytes, struct buf *record)
 {
     size_t bytes = 1 + varint_size(body_bytes) + body_bytes;

@@ -53,7 +53,7 @@ void archive_health_done(struct archive_health *self)
 }
 
 /* Notes whether a read has failed because of the object. */
-static err judge_read(struct checking *self, err e)
+static err check_read(struct checking *self, err e)
 {
     self->is_broken = e.code && !err_is(e, ERR_UNREACHABLE) && !err_is(e, ERR_CANCELED);
     return e;
@@ -120,7 +120,7 @@ static err check_parts(struct checking *self)
         struct archive_head head;
         if (part->is_listed && (part->is_read || !may_read(self)))
             continue;
-        TRY(judge_read(self, archive_get_head(self->archive, &part->name, &head)));
+        TRY(check_read(self, archive_get_head(self->archive, &part->name, &head)));
         part->is_read = true;
     }
     return OK;
@@ -154,7 +154,7 @@ static err check_base(struct checking *self)
     health->base_ms = self->base_ms;
     if (!self->base.timeline || health->has_read_base)
         return OK;
-    TRY(judge_read(self, archive_get_head(self->archive, &self->base, &head)));
+    TRY(check_read(self, archive_get_head(self->archive, &self->base, &head)));
     need_parts(health, &self->base, &head);
     health->base_auth = head.position.auth;
     health->base_key = objects_last_key(self->archive->objects);
@@ -184,7 +184,7 @@ static err finish_stretch(struct checking *self)
         err e = archive_replay(self->archive, &stretch, UINT64_MAX, &hooks, &auth);
         bool was_swept = err_is(e, ERR_NOT_FOUND) && /* since the listing */
                          names->items[0].time_ms + ARCHIVE_MERGE_AGE_MS < archive_now_ms();
-        TRY(judge_read(self, was_swept ? OK : e));
+        TRY(check_read(self, was_swept ? OK : e));
         self->health->read_revision = stretch.reached;
     }
     names->items[0] = names->items[names->count - 1];
@@ -227,7 +227,7 @@ static err check_changes(struct checking *self)
                      cursor->timeline ? cursor->last : base->after, note_changes, self));
     self->health->stored_s = self->stored_s;
     take_fall(self, self->times.count);
-    TRY(judge_read(self, archive_path_check(&self->path, self->archive)));
+    TRY(check_read(self, archive_path_check(&self->path, self->archive)));
     TRY(finish_stretch(self));
     /* The cursor never passes a fault, so each check finds it again. */
     if (self->health->scope == ARCHIVE_SCOPE_NEW && !self->fall_revision &&
@@ -248,7 +248,7 @@ static err check_objects(struct checking *self)
     return check_parts(self);
 }
 
-static enum archive_verdict judge(struct checking *self)
+static enum archive_verdict check(struct checking *self)
 {
     if (self->is_broken)
         return ARCHIVE_BROKEN;
@@ -278,7 +278,7 @@ static err check_once(struct archive_health *health, struct archive *archive,
     archive_times_done(&self.times);
     if (e.code && !self.is_broken)
         return e;
-    *ret_verdict = judge(&self);
+    *ret_verdict = check(&self);
     return OK;
 }
 

@@ -53,13 +53,13 @@ void archive_object_encode(const struct archive_name *name, const struct archive
     CHECK(content.len <= ARCHIVE_CONTENT_BYTES_MAX);
     char text[ARCHIVE_NAME_BYTES];
     struct bytes own_name = bytes_str(archive_name_text(name, text));
-    size_t frame_at = HEAD_BYTES + own_name.len, room = ZSTD_compressBound(content.len);
+    size_t frame_at = HEAD_BYTES + own_name.len, capacity = ZSTD_compressBound(content.len);
     buf_clear(object);
-    CHECK(err_ok(buf_reserve(object, frame_at + room + SUM_BYTES)));
+    CHECK(err_ok(buf_reserve(object, frame_at + capacity + SUM_BYTES)));
     head_put(head, own_name.len, object->data);
     memcpy(object->data + HEAD_BYTES, own_name.data, own_name.len);
     size_t frame_bytes =
-        ZSTD_compress(object->data + frame_at, room, content.data, content.len, ZSTD_LEVEL);
+        ZSTD_compress(object->data + frame_at, capacity, content.data, content.len, ZSTD_LEVEL);
     CHECK(!ZSTD_isError(frame_bytes));
     object->len = frame_at + frame_bytes;
     sum_of(buf_bytes(object), object->data + object->len);

@@ -29,11 +29,11 @@ static err emit_content(struct archive_writer *self, const struct archive_name *
 err archive_writer_append(struct archive_writer *self, struct bytes more)
 {
     while (more.len > ARCHIVE_CONTENT_BYTES_MAX - self->content.len) {
-        size_t room = ARCHIVE_CONTENT_BYTES_MAX - self->content.len;
+        size_t capacity = ARCHIVE_CONTENT_BYTES_MAX - self->content.len;
         if (self->parts == ARCHIVE_PARTS_MAX)
             return ERR_LIMIT;
-        TRY(buf_append(&self->content, bytes_of(more.data, room)));
-        more = bytes_skip(more, room);
+        TRY(buf_append(&self->content, bytes_of(more.data, capacity)));
+        more = bytes_skip(more, capacity);
         struct archive_name part = archive_part_name(&self->name, self->begun_ms, self->parts++);
         TRY(emit_content(self, &part, &(struct archive_head){0}));
     }

@@ -257,12 +257,12 @@ void follow_enqueue_last_sight(struct follow *self)
     (void)archive_writer_finish(&note, &mark.position, mark.position.digest);
 }
 
-bool follow_has_room(struct follow *self)
+bool follow_has_space(struct follow *self)
 {
     lock(self);
-    bool has_room = self->queued_bytes < QUEUE_BYTES_MAX;
+    bool has_space = self->queued_bytes < QUEUE_BYTES_MAX;
     unlock(self);
-    return has_room;
+    return has_space;
 }
 
 bool follow_drains(struct follow *self, uint64_t ms)

@@ -132,7 +132,7 @@ void follow_set_size(struct follow *self, struct link_size size);
 err follow_put(struct follow *self, struct archive *archive, const struct archive_name *name,
                struct bytes object);
 
-/* An archive_writer's `emit`. It never refuses: the watcher asks follow_has_room. */
+/* An archive_writer's `emit`. It never refuses: the watcher asks follow_has_space. */
 err follow_enqueue(void *follow, const struct archive_name *name, struct bytes object);
 /* The mark becomes the stored one once everything that is queued has been written. */
 void follow_enqueue_mark(struct follow *self, const struct follow_mark *mark);
@@ -140,7 +140,7 @@ void follow_enqueue_mark(struct follow *self, const struct follow_mark *mark);
  * was last seen. An idle cluster leaves no other object, and may be restored before the next
  * archiver starts. */
 void follow_enqueue_last_sight(struct follow *self);
-bool follow_has_room(struct follow *self);
+bool follow_has_space(struct follow *self);
 /* Whether the queue is empty, or becomes so within that time. */
 bool follow_drains(struct follow *self, uint64_t ms);
 struct follow_mark follow_queued(struct follow *self);

@@ -53,7 +53,7 @@ static bool reads_back(struct driller *self)
            !self->report.broken_base_id;
 }
 
-static void tell(const struct follow_drill_result *result)
+static void announce(const struct follow_drill_result *result)
 {
     if (result->outcome == FOLLOW_DRILL_PASSED) {
         LOGI("a drill has passed", LOG_STR("result", result->text));
@@ -100,7 +100,7 @@ static void drill(struct driller *self, uint64_t epoch, uint32_t timeline)
                                   &follow->stopping)};
     if (atomic_load(&follow->stopping))
         return;
-    tell(&self->report.result);
+    announce(&self->report.result);
     enum follow_drill_outcome outcome = self->report.result.outcome;
     self->report.has_passed =
         outcome == FOLLOW_DRILL_SKIPPED ? reads_back(self) : outcome == FOLLOW_DRILL_PASSED;

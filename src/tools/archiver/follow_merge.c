@@ -20,7 +20,7 @@ struct merger {
     struct archive_merger *works; /* one for each timeline */
     size_t work_count, work_cap;
     struct follow_complaints complaints;
-    bool has_told_unreadable, was_refused; /* in this run */
+    bool has_reported_unreadable, was_refused; /* in this run */
 };
 
 static err store(void *ctx, const struct archive_name *name, struct bytes object)
@@ -34,10 +34,10 @@ static err store(void *ctx, const struct archive_name *name, struct bytes object
 static void on_unreadable(void *ctx)
 {
     struct merger *self = ctx;
-    if (!self->has_told_unreadable)
+    if (!self->has_reported_unreadable)
         LOGW("merging skips unreadable objects; etcd-backup verify names them all",
              LOG_STR("error", self->archive.failure), LOG_PROBLEM("archive-fault"));
-    self->has_told_unreadable = true;
+    self->has_reported_unreadable = true;
 }
 
 static struct archive_merger *work_of(struct merger *self, uint32_t timeline)
@@ -69,7 +69,7 @@ static err merge_timeline(struct merger *self, uint32_t timeline)
 static err run_once(struct merger *self, uint32_t own)
 {
     AUTO(archive_names_done) struct archive_names starts = {0};
-    self->has_told_unreadable = self->was_refused = false;
+    self->has_reported_unreadable = self->was_refused = false;
     TRY(follow_open_archive(self->follow, &self->archive));
     TRY(archive_timelines(&self->archive, &starts));
     for (size_t i = starts.count; i-- > 0;)

@@ -86,7 +86,7 @@ static bool batch_is_large(const struct watch *self)
 
 static void pause_if_needed(struct watch *self)
 {
-    bool pauses = self->is_sealing || !follow_has_room(self->watcher->follow) ||
+    bool pauses = self->is_sealing || !follow_has_space(self->watcher->follow) ||
                   (!self->in_fragment && batch_is_large(self));
     if (!self->call || !self->is_open || pauses == self->is_paused)
         return;
@@ -359,7 +359,7 @@ static err watch_loop(struct watch *self)
         is_due |= ticks_now;
         /* The seal comes first: a probe takes long if the cluster is lost. */
         bool seals =
-            batch_is_large(self) ? follow_has_room(follow) : is_due && follow_drains(follow, 0);
+            batch_is_large(self) ? follow_has_space(follow) : is_due && follow_drains(follow, 0);
         if (seals && !self->in_fragment) {
             TRY(batch_seal(self));
             is_due = false;
@@ -445,7 +445,7 @@ void *follow_watcher_main(void *follow)
     follow_resume_init(&self.resume, self.follow);
     follow_leases_init(&self.leases);
     for (uint64_t rest_ms = 0; follow_rest(self.follow, rest_ms, &self.follow->stopping);) {
-        if (follow_has_room(self.follow) && watch_once(&self, &complaints))
+        if (follow_has_space(self.follow) && watch_once(&self, &complaints))
             rest_ms = 0;
         rest_ms = rest_ms == 0 ? RETRY_MS_MIN : 2 * rest_ms;
         rest_ms = rest_ms < RETRY_MS_MAX ? rest_ms : RETRY_MS_MAX;

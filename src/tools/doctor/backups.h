@@ -1,7 +1,7 @@
 /* The snapshots that etcd-backup has made on this host, and the disk space for its next backups. */
 #pragma once
 
-#include "doctor/judge.h"
+#include "doctor/check.h"
 
 /* Looks into the folder that the settings of etcd-backup name. It forks, so call it before the
  * first thread starts. */

@@ -14,7 +14,7 @@
 #include "io/path.h"
 #include "offline/files.h"
 #include "server/life_settings.h"
-#include "server/member_chart.h"
+#include "server/member_report.h"
 #include "tls/files.h"
 #include "tls/providers.h"
 
@@ -293,12 +293,12 @@ static void check_certificate_names(struct host *self)
 static void expect(struct host *self, const char *name, const struct url *urls, size_t count)
 {
     struct arena *arena = &self->arena;
-    Doctorpb__Member *member = CHART_NEW(arena, Member, member);
-    member->name = chart_text(arena, name);
-    for (size_t i = 0; i < count && i < CHART_DIALS_MAX; i++)
-        CHART_ADD(arena, member, peer_urls, chart_text(arena, urls[i].text));
+    Doctorpb__Member *member = REPORT_NEW(arena, Member, member);
+    member->name = report_text(arena, name);
+    for (size_t i = 0; i < count && i < REPORT_DIALS_MAX; i++)
+        REPORT_ADD(arena, member, peer_urls, report_text(arena, urls[i].text));
     if (self->expected->n_members < MEMBERS_MAX)
-        CHART_ADD(arena, self->expected, members, member);
+        REPORT_ADD(arena, self->expected, members, member);
 }
 
 /* A member with data ignores these settings, so there they are only a place to begin asking. */
@@ -351,7 +351,7 @@ err host_open(struct host *self, const struct host_options *options, const char 
     self->facts.blocked_path = folders.blocked_path;
     if (!self->has_data)
         self->facts.backups.folder = NULL;
-    self->expected = CHART_NEW(&self->arena, Chart, chart);
+    self->expected = REPORT_NEW(&self->arena, Chart, chart);
     find_members(self);
     open_tls(self);
     check_certificate_names(self);
@@ -410,19 +410,19 @@ void host_try_disk(struct host *self)
         self->facts.untried_disk = TEXT(self, "no trial file can be written (%s)", err_text(e));
 }
 
-Doctorpb__Chart *host_chart(const struct host *self, struct arena *arena)
+Doctorpb__Chart *host_report(const struct host *self, struct arena *arena)
 {
-    Doctorpb__Chart *chart = member_chart_new(&self->config, self->auth.jwt, &self->tls, arena);
+    Doctorpb__Chart *report = member_report_new(&self->config, self->auth.jwt, &self->tls, arena);
     if (!self->may_dial)
-        chart->client_access = chart->peer_access = NULL;
-    chart->refuses_tls_files = false; /* open_tls has judged the files, and deleted its own */
-    chart->kind = DOCTORPB__KIND__STAND_IN;
-    chart->member_id = self->member_id;
-    chart->cluster_id = self->cluster_id;
-    chart->has_data = self->has_data;
-    chart->is_never_compacted &= !self->has_data; /* a client may have done it */
-    chart->syncs = self->syncs;
-    chart->members = self->expected->members;
-    chart->n_members = self->expected->n_members;
-    return chart;
+        report->client_access = report->peer_access = NULL;
+    report->refuses_tls_files = false; /* open_tls has checked the files, and deleted its own */
+    report->kind = DOCTORPB__KIND__STAND_IN;
+    report->member_id = self->member_id;
+    report->cluster_id = self->cluster_id;
+    report->has_data = self->has_data;
+    report->is_never_compacted &= !self->has_data; /* a client may have done it */
+    report->syncs = self->syncs;
+    report->members = self->expected->members;
+    report->n_members = self->expected->n_members;
+    return report;
 }

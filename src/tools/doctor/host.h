@@ -4,7 +4,7 @@
  * Thread: the main one.  Owns: the configuration, its keys and certificates, and the arena. */
 #pragma once
 
-#include "doctor/judge.h"
+#include "doctor/check.h"
 #include "server/auth_settings.h"
 #include "server/member_tls.h"
 #include "systemd/service_unit.h"
@@ -57,5 +57,5 @@ void host_check_root_password(struct host *self);
 void host_find_kept(struct host *self);
 /* Times the disk; only where no member runs. */
 void host_try_disk(struct host *self);
-/* The chart of the member that would run here, without links and disks. Needs has_config. */
-Doctorpb__Chart *host_chart(const struct host *self, struct arena *arena);
+/* The report of the member that would run here, without links and disks. Needs has_config. */
+Doctorpb__Chart *host_report(const struct host *self, struct arena *arena);

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "io/disk.h"
-#include "server/member_chart.h"
+#include "server/member_report.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -113,7 +113,7 @@ err host_disk_try(const struct config *config, struct arena *arena, Doctorpb__Sy
     int file = open(folder, O_TMPFILE | O_WRONLY | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0)
         return errno == EOPNOTSUPP || errno == EISDIR ? ERR_UNSUPPORTED : err_from_errno(errno);
-    Doctorpb__Syncs *syncs = CHART_NEW(arena, Syncs, syncs);
+    Doctorpb__Syncs *syncs = REPORT_NEW(arena, Syncs, syncs);
     syncs->slow_ms = SLOW_MS;
     err e = time_syncs(file, syncs);
     (void)close(file);

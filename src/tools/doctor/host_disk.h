@@ -3,7 +3,7 @@
 #pragma once
 
 #include "config/config.h"
-#include "peer/chart.h"
+#include "peer/report.h"
 
 struct host_folders {
     bool has_data;

@@ -1,5 +1,6 @@
 #include "doctor/predecessor.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/etcd_version.h"
 #include "io/child_output.h"
@@ -169,7 +170,6 @@ static const struct {
     const char *since, *text, *affected, *remedy;
 } client_changes[] = {
 #define CHANGE(...) {__VA_ARGS__},
-#include "base/array.h"
 #include "doctor/client_changes_table.h"
 #undef CHANGE
 };

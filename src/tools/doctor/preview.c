@@ -103,7 +103,7 @@ static void report_refusal(struct host *host, const struct observation *seen, co
 }
 
 /* NULL if the start would not come so far. */
-static const char *report(struct host *host, struct observation *seen)
+static const char *describe_start(struct host *host, struct observation *seen)
 {
     const char *dir = host->config.data_dir, *why = "";
     /* An etcd that has never stored a v3 key has all its data in the log. */
@@ -185,7 +185,7 @@ static void take_identity(struct host *host, const struct observation *seen)
     /* The settings of a cluster's first host name no other member. */
     if (stored && stored->count > 1 && host->expected->n_members <= 1) {
         host->expected->n_members = 0;
-        chart_add_members(host->expected, &host->arena, stored->members, stored->count);
+        report_add_members(host->expected, &host->arena, stored->members, stored->count);
     }
 }
 
@@ -220,7 +220,7 @@ void preview_start(struct host *host, struct peer_fetch_config fetch)
                      "the running member changes its files faster than they can be read",
                      "Try again at a quieter time.");
         else if (is_final)
-            host->facts.plan = report(host, &seen);
+            host->facts.plan = describe_start(host, &seen);
         if (is_final) {
             report_log_end(host, &seen);
             take_identity(host, &seen);

@@ -10,7 +10,7 @@
 #include "peer/peers.h"
 #include "peer/served.h"
 #include "server/listeners.h"
-#include "server/member_chart.h"
+#include "server/member_report.h"
 
 #include <stdlib.h>
 
@@ -29,14 +29,14 @@ struct stand_in {
     struct listeners listeners;
     struct peer_examiner *examiner;
     bool listens, is_finished;
-    bool has_failed_links; /* among the charts that were collected last */
+    bool has_failed_links; /* among the reports that were collected last */
     const char *busy_port;
     const char *visitors[MEMBERS_MAX]; /* the names of the others that have asked */
     unsigned visitor_count;
     /* Stand-ins that cannot be asked may need this one until then. */
     uint64_t needed_until_ms;
     uint64_t wait_end_ms;
-    struct arena round; /* of the charts that were collected last */
+    struct arena round; /* of the reports that were collected last */
 };
 
 /* ── Answering ──────────────────────────────────────────────────────────────────────────────── */
@@ -44,15 +44,15 @@ struct stand_in {
 static Doctorpb__Chart *describe(void *ctx, struct arena *arena)
 {
     const struct stand_in *self = ctx;
-    Doctorpb__Chart *chart = host_chart(self->host, arena);
-    chart->is_finished = self->is_finished;
-    return chart;
+    Doctorpb__Chart *report = host_report(self->host, arena);
+    report->is_finished = self->is_finished;
+    return report;
 }
 
-static void add_disks(void *ctx, Doctorpb__Chart *chart, struct arena *arena)
+static void add_disks(void *ctx, Doctorpb__Chart *report, struct arena *arena)
 {
     const struct stand_in *self = ctx;
-    member_chart_add_disks(chart, &self->host->config, arena);
+    member_report_add_disks(report, &self->host->config, arena);
 }
 
 static void stay_for(struct stand_in *self, uint64_t ms)
@@ -74,7 +74,7 @@ static void on_request(void *conn, struct http_exchange *exchange, struct bytes 
 {
     struct stand_in *self = peer_conn_net(conn)->ctx;
     struct bytes path = http_exchange_target(exchange);
-    struct bytes visitor = http_exchange_header(exchange, CHART_VISITOR_HEADER);
+    struct bytes visitor = http_exchange_header(exchange, REPORT_VISITOR_HEADER);
     if (peer_conn_net(conn) != &self->peer_net ||
         !peer_examiner_serve(self->examiner, exchange, path)) {
         http_response(exchange, 503, "text/plain; charset=utf-8",
@@ -83,7 +83,7 @@ static void on_request(void *conn, struct http_exchange *exchange, struct bytes 
     }
     if (bytes_equal(visitor, bytes_str(self->host->config.name)))
         return;
-    if (bytes_equal(path, BYTES_LIT(CHART_LINKS_PATH)))
+    if (bytes_equal(path, BYTES_LIT(REPORT_LINKS_PATH)))
         stay_for(self, ROUND_MS);
     if (!visitor.len || visitor.len > NAME_BYTES_MAX || self->visitor_count == MEMBERS_MAX ||
         has_visited(self, visitor))
@@ -161,14 +161,14 @@ static void on_surveyed(void *ctx, const struct survey_result *result)
     io_loop_stop(self->loop);
 }
 
-static struct survey_result survey(struct stand_in *self, Doctorpb__Chart *chart,
+static struct survey_result survey(struct stand_in *self, Doctorpb__Chart *report,
                                    enum survey_depth depth, struct arena *arena)
 {
     struct survey_wait wait = {.loop = self->loop};
     io_loop_refresh(self->loop);
     (void)survey_start(&(struct survey_config){.net = &self->peer_net,
                                                .arena = arena,
-                                               .chart = chart,
+                                               .report = report,
                                                .depth = depth,
                                                .done = on_surveyed,
                                                .ctx = &wait});
@@ -180,17 +180,17 @@ static struct survey_result survey(struct stand_in *self, Doctorpb__Chart *chart
 static const Doctorpb__Chart *find_running(struct stand_in *self)
 {
     struct arena *arena = &self->host->arena;
-    Doctorpb__Chart *chart = host_chart(self->host, arena);
-    Doctorpb__Member *own = CHART_NEW(arena, Member, member);
-    own->name = chart->name;
-    own->peer_urls = chart->peer_urls;
-    own->n_peer_urls = chart->n_peer_urls;
-    chart->n_members = 0;
-    CHART_ADD(arena, chart, members, own);
-    struct survey_result found = survey(self, chart, SURVEY_CHARTS, arena);
-    for (size_t i = 1; i < found.n_charts; i++)
-        if (chart_runs(found.charts[i]) && strcmp(found.charts[i]->name, chart->name) == 0)
-            return found.charts[i];
+    Doctorpb__Chart *report = host_report(self->host, arena);
+    Doctorpb__Member *own = REPORT_NEW(arena, Member, member);
+    own->name = report->name;
+    own->peer_urls = report->peer_urls;
+    own->n_peer_urls = report->n_peer_urls;
+    report->n_members = 0;
+    REPORT_ADD(arena, report, members, own);
+    struct survey_result found = survey(self, report, SURVEY_REPORTS, arena);
+    for (size_t i = 1; i < found.n_reports; i++)
+        if (report_runs(found.reports[i]) && strcmp(found.reports[i]->name, report->name) == 0)
+            return found.reports[i];
     return NULL;
 }
 
@@ -200,12 +200,12 @@ static void learn_members(struct stand_in *self)
     struct host *host = self->host;
     const Doctorpb__Chart *source = host->facts.running;
     if (!source && (host->has_data || host->config.join.count)) {
-        struct charts charts = {0};
+        struct reports reports = {0};
         struct survey_result found =
-            survey(self, host_chart(host, &host->arena), SURVEY_CHARTS, &host->arena);
-        for (size_t i = 1; i < found.n_charts; i++)
-            (void)charts_add(&charts, found.charts[i]);
-        source = charts_authority(&charts);
+            survey(self, host_report(host, &host->arena), SURVEY_REPORTS, &host->arena);
+        for (size_t i = 1; i < found.n_reports; i++)
+            (void)reports_add(&reports, found.reports[i]);
+        source = reports_authority(&reports);
     }
     if (source && source->n_members) {
         host->expected->members = source->members;
@@ -214,47 +214,47 @@ static void learn_members(struct stand_in *self)
 }
 
 /* If no member or stand-in has this host's ports, there is no use in dialling them. */
-static void leave_out_own(const struct stand_in *self, Doctorpb__Chart *chart, struct arena *arena)
+static void leave_out_own(const struct stand_in *self, Doctorpb__Chart *report, struct arena *arena)
 {
-    const Doctorpb__Member *own = chart_find_listed(chart, chart);
-    Doctorpb__Member **members = chart->members;
-    size_t count = chart->n_members;
+    const Doctorpb__Member *own = report_find_listed(report, report);
+    Doctorpb__Member **members = report->members;
+    size_t count = report->n_members;
     if (self->listens || self->host->facts.running || self->host->facts.is_log_locked)
         return;
-    chart->n_members = 0;
+    report->n_members = 0;
     for (size_t i = 0; i < count; i++)
-        if (members[i] != own && strcmp(members[i]->name, chart->name) != 0)
-            CHART_ADD(arena, chart, members, members[i]);
+        if (members[i] != own && strcmp(members[i]->name, report->name) != 0)
+            REPORT_ADD(arena, report, members, members[i]);
 }
 
 /* A running member speaks for itself. If it cannot, as etcd cannot, the doctor adds what it sees
  * from the same host. */
-static void add_own(struct stand_in *self, Doctorpb__Chart *own, struct charts *charts)
+static void add_own(struct stand_in *self, Doctorpb__Chart *own, struct reports *reports)
 {
     const Doctorpb__Chart *running = self->host->facts.running;
-    for (size_t i = 0; running && i < charts->count; i++) {
-        Doctorpb__Chart *chart = charts->items[i];
-        if (!chart_runs(chart) || strcmp(chart->name, running->name) != 0)
+    for (size_t i = 0; running && i < reports->count; i++) {
+        Doctorpb__Chart *report = reports->items[i];
+        if (!report_runs(report) || strcmp(report->name, running->name) != 0)
             continue;
-        if (!chart->is_examined) {
-            chart->is_examined = true;
-            chart->links = own->links;
-            chart->n_links = own->n_links;
-            chart->disks = own->disks;
-            chart->n_disks = own->n_disks;
+        if (!report->is_examined) {
+            report->is_examined = true;
+            report->links = own->links;
+            report->n_links = own->n_links;
+            report->disks = own->disks;
+            report->n_disks = own->n_disks;
         }
         return;
     }
-    (void)charts_add(charts, own);
+    (void)reports_add(reports, own);
 }
 
 /* A member's settings hold no client's certificate, so only plain ports are asked. */
 static void read_etcd_metrics(struct stand_in *self, const Doctorpb__Chart *own,
-                              const struct charts *charts)
+                              const struct reports *reports)
 {
     for (size_t i = 0; i < own->n_links; i++) {
         const Doctorpb__Link *link = own->links[i];
-        Doctorpb__Chart *target = charts_target(charts, link);
+        Doctorpb__Chart *target = reports_target(reports, link);
         if (!link->is_peer && link->outcome == DOCTORPB__OUTCOME__OPEN && target &&
             target->kind == DOCTORPB__KIND__OTHER && !target->syncs &&
             bytes_has_prefix(bytes_str(link->url), BYTES_LIT("http://")))
@@ -264,11 +264,11 @@ static void read_etcd_metrics(struct stand_in *self, const Doctorpb__Chart *own,
     }
 }
 
-static void collect_once(struct stand_in *self, struct charts *charts)
+static void collect_once(struct stand_in *self, struct reports *reports)
 {
     struct arena *arena = &self->round;
     arena_reset(arena);
-    *charts = (struct charts){0};
+    *reports = (struct reports){0};
     Doctorpb__Chart *own = describe(self, arena);
     add_disks(self, own, arena);
     own->is_examined = self->host->may_dial;
@@ -278,42 +278,42 @@ static void collect_once(struct stand_in *self, struct charts *charts)
         own->members = self->host->expected->members;
         own->n_members = self->host->expected->n_members;
         if (self->listens) /* first, so that it wins over its own page */
-            (void)charts_add(charts, own);
-        for (size_t i = 1; i < found.n_charts; i++)
-            (void)charts_add(charts, found.charts[i]);
+            (void)reports_add(reports, own);
+        for (size_t i = 1; i < found.n_reports; i++)
+            (void)reports_add(reports, found.reports[i]);
     }
-    add_own(self, own, charts);
-    read_etcd_metrics(self, own, charts);
+    add_own(self, own, reports);
+    read_etcd_metrics(self, own, reports);
 }
 
 /* ── Waiting ────────────────────────────────────────────────────────────────────────────────── */
 
 /* Whether anybody has had a sign of life, even a refused certificate. */
-static bool has_shown_itself(const struct stand_in *self, const struct charts *charts,
+static bool has_shown_itself(const struct stand_in *self, const struct reports *reports,
                              const Doctorpb__Link *to)
 {
-    for (size_t i = 0; i < charts->count; i++) {
-        for (size_t l = 0; l < charts->items[i]->n_links; l++) {
-            const Doctorpb__Link *link = charts->items[i]->links[l];
+    for (size_t i = 0; i < reports->count; i++) {
+        for (size_t l = 0; l < reports->items[i]->n_links; l++) {
+            const Doctorpb__Link *link = reports->items[i]->links[l];
             bool is_dead = link->outcome >= DOCTORPB__OUTCOME__REFUSED &&
                            link->outcome <= DOCTORPB__OUTCOME__NO_NAME;
             if (!is_dead && strcmp(link->name, to->name) == 0)
                 return true;
         }
     }
-    return charts_target(charts, to) || has_visited(self, bytes_str(to->name));
+    return reports_target(reports, to) || has_visited(self, bytes_str(to->name));
 }
 
 /* "etcd2, etcd3"; empty if all are there. */
-static const char *missing_names(struct stand_in *self, const struct charts *charts)
+static const char *missing_names(struct stand_in *self, const struct reports *reports)
 {
     const Doctorpb__Chart *expected = self->host->expected;
     const char *names = "";
     if (self->listens && expected->n_members <= 1 && self->visitor_count == 0)
         return "any other host, though the settings name none";
     for (size_t i = 0; i < expected->n_members; i++) {
-        const Doctorpb__Link to = chart_link_to(expected->members[i], &self->round);
-        if (!has_shown_itself(self, charts, &to))
+        const Doctorpb__Link to = report_link_to(expected->members[i], &self->round);
+        if (!has_shown_itself(self, reports, &to))
             names = arena_printf(&self->round, "%s%s%.64s", names, names[0] ? ", " : "", to.name);
     }
     return names;
@@ -334,11 +334,11 @@ static const char *find_uninvited(const struct stand_in *self)
     return NULL;
 }
 
-static bool has_failed_link(const struct charts *charts)
+static bool has_failed_link(const struct reports *reports)
 {
-    for (size_t i = 0; i < charts->count; i++)
-        for (size_t l = 0; l < charts->items[i]->n_links; l++)
-            if (charts->items[i]->links[l]->outcome != DOCTORPB__OUTCOME__OPEN)
+    for (size_t i = 0; i < reports->count; i++)
+        for (size_t l = 0; l < reports->items[i]->n_links; l++)
+            if (reports->items[i]->links[l]->outcome != DOCTORPB__OUTCOME__OPEN)
                 return true;
     return false;
 }
@@ -346,22 +346,22 @@ static bool has_failed_link(const struct charts *charts)
 /* A link may have been tried just before the last member came. So failed links count only in a
  * round that began with all members there. */
 static void collect_until(struct stand_in *self, uint64_t end_ms,
-                          void (*waiting)(const char *names), struct charts *charts)
+                          void (*waiting)(const char *names), struct reports *reports)
 {
-    uint32_t told = 0;
+    uint32_t reported = 0;
     for (bool were_all_there = false;;) {
-        collect_once(self, charts);
-        const char *missing = missing_names(self, charts);
-        self->has_failed_links = has_failed_link(charts);
+        collect_once(self, reports);
+        const char *missing = missing_names(self, reports);
+        self->has_failed_links = has_failed_link(reports);
         if (were_all_there || (!missing[0] && !self->has_failed_links) ||
             io_loop_now_ms(self->loop) >= end_ms)
             return;
         were_all_there = !missing[0];
         stay_for(self,
                  2 * ROUND_MS); /* the others notice this host, and then take one more round */
-        if (missing[0] && crc32c(0, bytes_str(missing)) != told)
+        if (missing[0] && crc32c(0, bytes_str(missing)) != reported)
             waiting(findings_tame(&self->round, missing));
-        told = crc32c(0, bytes_str(missing));
+        reported = crc32c(0, bytes_str(missing));
         io_loop_run_for(self->loop, PAUSE_MS);
     }
 }
@@ -381,29 +381,29 @@ void stand_in_rehearse(struct stand_in *self)
                                                        .dialer = &host->tls.dialer});
         learn_members(self);
     }
-    facts->planned = host_chart(host, &host->arena);
+    facts->planned = host_report(host, &host->arena);
 }
 
-void stand_in_ask(struct stand_in *self, struct charts *ret_charts)
+void stand_in_ask(struct stand_in *self, struct reports *ret_reports)
 {
     struct host *host = self->host;
     if (!host->may_dial)
         return;
     struct survey_result found =
-        survey(self, host_chart(host, &host->arena), SURVEY_CHARTS, &host->arena);
-    host->facts.planned = found.charts[0];
-    for (size_t i = 1; i < found.n_charts; i++)
-        (void)charts_add(ret_charts, found.charts[i]);
+        survey(self, host_report(host, &host->arena), SURVEY_REPORTS, &host->arena);
+    host->facts.planned = found.reports[0];
+    for (size_t i = 1; i < found.n_reports; i++)
+        (void)reports_add(ret_reports, found.reports[i]);
 }
 
-void stand_in_glance(struct stand_in *self, struct charts *ret_charts)
+void stand_in_glance(struct stand_in *self, struct reports *ret_reports)
 {
     if (self->host->has_data)
-        stand_in_ask(self, ret_charts);
+        stand_in_ask(self, ret_reports);
 }
 
 void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(const char *names),
-                      struct charts *ret_charts)
+                      struct reports *ret_reports)
 {
     struct host *host = self->host;
     struct host_facts *facts = &host->facts;
@@ -418,7 +418,7 @@ void stand_in_collect(struct stand_in *self, uint64_t wait_ms, void (*waiting)(c
         listen_on_ports(self);
     if (!self->listens)
         listeners_close(&self->listeners);
-    collect_until(self, wait_ms && host->may_dial ? self->wait_end_ms : 0, waiting, ret_charts);
+    collect_until(self, wait_ms && host->may_dial ? self->wait_end_ms : 0, waiting, ret_reports);
     facts->uninvited = find_uninvited(self);
 }
 
@@ -427,9 +427,9 @@ static bool is_needed(struct stand_in *self)
     struct arena AUTO(arena_done) arena;
     arena_init(&arena, ARENA_BLOCK_BYTES);
     Doctorpb__Chart *own = describe(self, &arena);
-    struct survey_result found = survey(self, own, SURVEY_CHARTS, &arena);
-    for (size_t i = 1; i < found.n_charts; i++)
-        if (found.charts[i]->kind == DOCTORPB__KIND__STAND_IN && !found.charts[i]->is_finished)
+    struct survey_result found = survey(self, own, SURVEY_REPORTS, &arena);
+    for (size_t i = 1; i < found.n_reports; i++)
+        if (found.reports[i]->kind == DOCTORPB__KIND__STAND_IN && !found.reports[i]->is_finished)
             return true;
     return (self->has_failed_links || find_uninvited(self)) &&
            io_loop_now_ms(self->loop) < self->needed_until_ms;

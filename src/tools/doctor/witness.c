@@ -68,7 +68,7 @@ void witness_init(struct witness *self, const Doctorpb__Member *member, struct t
                   const struct client_config *named, struct arena *arena)
 {
     struct client_page page = {0};
-    struct peer_fetch_result told = {0};
+    struct peer_fetch_result reported = {0};
     *self = (struct witness){member, tls, .named = named, .arena = arena,
                              .failure = "it has no peer URL"};
     for (size_t i = 0; i < member->n_peer_urls && !self->url; i++)
@@ -76,8 +76,8 @@ void witness_init(struct witness *self, const Doctorpb__Member *member, struct t
             self->url = member->peer_urls[i];
     self->is_silent = !self->url;
     if (self->url)
-        (void)peer_version_parse(page.body, &told);
-    self->version = TEXT("%s", told.server_version);
+        (void)peer_version_parse(page.body, &reported);
+    self->version = TEXT("%s", reported.server_version);
     const struct tls_settings files = {.ca_file = getenv("ETCDCTL_CACERT"),
                                        .cert_file = getenv("ETCDCTL_CERT"),
                                        .key_file = getenv("ETCDCTL_KEY")};

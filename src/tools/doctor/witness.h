@@ -9,8 +9,8 @@
 #pragma once
 
 #include "client/client.h"
-#include "peer/chart.h"
 #include "peer/peers.h"
+#include "peer/report.h"
 
 struct witness {
     const Doctorpb__Member *member;

@@ -19,7 +19,7 @@ static const char *noted_copy(const char *path, struct arena *arena)
     return len > 0 ? arena_copy_str(arena, bytes_of(text, (size_t)len)) : "";
 }
 
-struct continuity continuity_judge(const char *earlier_path, const char *later_path,
+struct continuity continuity_check(const char *earlier_path, const char *later_path,
                                    struct arena *arena)
 {
     struct continuity found = {.has_earlier = true,

@@ -30,5 +30,5 @@ struct continuity {
 /* Reports no failure. */
 void continuity_note_copy(const char *path, const char *copy);
 /* Reads both snapshots whole. */
-struct continuity continuity_judge(const char *earlier_path, const char *later_path,
+struct continuity continuity_check(const char *earlier_path, const char *later_path,
                                    struct arena *arena);

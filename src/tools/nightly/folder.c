@@ -240,7 +240,7 @@ static void make_space(const struct nightly *self, const struct space *space, ui
 struct download {
     const struct nightly *nightly;
     struct space_guard *guard;
-    uint64_t bytes;  /* 0 until the member has told */
+    uint64_t bytes;  /* 0 until the member has reported */
     bool has_paused; /* to make space */
 };
 
@@ -451,15 +451,15 @@ static bool protect_if_higher(const struct nightly *self, const struct file *ear
 
 /* Compares the new snapshot with the one that it displaces: from `path`, or only among the copies,
  * whose days are those of UTC. */
-static struct continuity judge_continuity(const struct nightly *self, const char *path,
+static struct continuity check_continuity(const struct nightly *self, const char *path,
                                           const struct file *newest)
 {
     struct stat status;
     if (lstat(path, &status) == 0 && S_ISREG(status.st_mode))
-        return continuity_judge(path, self->unfinished, &self->ctl->arena);
+        return continuity_check(path, self->unfinished, &self->ctl->arena);
     if (self->copy_to && newest &&
         (newest->modified_s + self->timeout_s) / DAY_S >= time(NULL) / DAY_S)
-        return continuity_judge(newest->path, self->unfinished, &self->ctl->arena);
+        return continuity_check(newest->path, self->unfinished, &self->ctl->arena);
     return (struct continuity){.doubt = "they were not compared"};
 }
 
@@ -536,7 +536,7 @@ bool nightly_save(const struct nightly *self, struct nightly_snapshot *saved)
     const struct file *newest = newest_until_now(earlier);
     const struct file *last_named = earlier.count ? earlier.items : NULL;
     const char *path = path_of_day(self, time(NULL));
-    saved->continuity = judge_continuity(self, path, newest);
+    saved->continuity = check_continuity(self, path, newest);
     if (!protect_if_higher(self, newest, saved) ||
         (last_named != newest && !protect_if_higher(self, last_named, saved)))
         return false;

@@ -199,7 +199,8 @@ static err s3_upload_write(struct objects_upload *base, struct bytes piece)
     while (piece.len) {
         if (self->part.len == PART_BYTES)
             TRY(send_part(self));
-        size_t room = PART_BYTES - self->part.len, len = piece.len < room ? piece.len : room;
+        size_t capacity = PART_BYTES - self->part.len,
+               len = piece.len < capacity ? piece.len : capacity;
         TRY(buf_append(&self->part, bytes_of(piece.data, len)));
         piece = bytes_skip(piece, len);
     }

@@ -81,7 +81,7 @@ static err read_token(struct s3_issue *self, const char *path, struct bytes *ret
 /* ── A container's agent ── */
 
 /* An agent explains a failure in JSON or in plain text, and may quote the token there. */
-static err judge_agent(struct s3_issue *self, const struct answer *answer, struct bytes token)
+static err check_agent(struct s3_issue *self, const struct answer *answer, struct bytes token)
 {
     struct bytes body = bytes_of(answer->body, answer->len);
     const struct json *object;
@@ -113,12 +113,12 @@ err s3_issue_by_container(struct s3_issue *self, const struct s3_container *cont
         arena_printf(self->arena, "Authorization: %s", arena_copy_str(self->arena, token))};
     struct answer *answer = ARENA_NEW(self->arena, struct answer);
     TRY(ask(self, container->url, ca_bundle, NULL, token.len ? &header : NULL, answer));
-    return judge_agent(self, answer, token);
+    return check_agent(self, answer, token);
 }
 
 /* ── STS ── */
 
-static err judge_sts(struct s3_issue *self, const struct answer *answer)
+static err check_sts(struct s3_issue *self, const struct answer *answer)
 {
     struct s3_document document = s3_document_empty;
     bool is_xml =
@@ -158,5 +158,5 @@ err s3_issue_by_web_identity(struct s3_issue *self, const struct s3_web_identity
         form = arena_printf(arena, "%s&RoleArn=%s", form, s3_escape(identity->role, "", arena));
     struct answer *answer = ARENA_NEW(arena, struct answer);
     TRY(ask(self, identity->url, ca_bundle, form, NULL, answer));
-    return judge_sts(self, answer);
+    return check_sts(self, answer);
 }

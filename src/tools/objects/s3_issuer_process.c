@@ -63,7 +63,7 @@ static char **child_environment(struct arena *arena)
     return variables;
 }
 
-static err judge_status(struct s3_issue *self, int status)
+static err check_status(struct s3_issue *self, int status)
 {
     if (WIFSIGNALED(status))
         return s3_issue_fail(
@@ -89,7 +89,7 @@ static err collect(struct s3_issue *self, pid_t child, int pipe_end)
         for (ssize_t got; (got = read(pipe_end, output + len, S3_ISSUED_BYTES_MAX - len)) > 0;)
             len += (size_t)got;
         if (has_exited) {
-            TRY(judge_status(self, status));
+            TRY(check_status(self, status));
             return s3_issue_read_output(self, bytes_of(output, len));
         }
     }

@@ -231,9 +231,9 @@ static void configure(struct attempt *self, const struct s3_message *message)
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, self);
 }
 
-/* ── Judging ── */
+/* ── Checking ── */
 
-static err judge_connection(struct attempt *self, CURLcode code)
+static err check_connection(struct attempt *self, CURLcode code)
 {
     struct s3_request *request = self->transfer->request;
     bool is_late = code == CURLE_ABORTED_BY_CALLBACK || code == CURLE_OPERATION_TIMEDOUT;
@@ -289,7 +289,7 @@ static const struct verdict {
     {0, NULL, ERR_IO_, false},
 };
 
-static err judge_answer(struct attempt *self)
+static err check_answer(struct attempt *self)
 {
     struct s3_request *request = self->transfer->request;
     struct s3_document *document = &request->document;
@@ -354,7 +354,7 @@ static err attempt_run(struct attempt *self)
     CURLcode code = curl_easy_perform(self->transfer->client->curl);
     uint64_t took_ms = clock_mono_ms() - begin_ms, *slow_ms = &self->transfer->client->slow_ms;
     TRY(self->aborted);
-    err result = code == CURLE_OK ? judge_answer(self) : judge_connection(self, code);
+    err result = code == CURLE_OK ? check_answer(self) : check_connection(self, code);
     if (request->probe_query) /* a quick refusal says nothing about how long the work takes */
         *slow_ms = err_ok(result) ? took_ms : MAX(*slow_ms, took_ms);
     return result;

@@ -139,7 +139,7 @@ err kept_changes_visit(const struct kept_changes *self,
         if (is_kept(self, &change, place))
             TRY(visit(ctx, change.stored_key, change.blob));
     }
-    uint8_t room[REVISION_KEY_BYTES_MAX];
+    uint8_t scratch[REVISION_KEY_BYTES_MAX];
     const struct revision_key bump = {.main = self->bumped_revision};
-    return bump.main ? visit(ctx, revision_key_put(bump, room), BYTES_NONE) : OK;
+    return bump.main ? visit(ctx, revision_key_put(bump, scratch), BYTES_NONE) : OK;
 }

@@ -531,7 +531,7 @@ static void discard(struct restoring *self)
         (void)io_rmdir(&io_fs_real, IO_CWD, self->data);
 }
 
-static void tell_whereabouts(struct restoring *self)
+static void report_whereabouts(struct restoring *self)
 {
     const char *where = self->aside.folder
                             ? arena_printf(self->arena, SET_ASIDE_WHEREABOUTS, self->aside.folder)
@@ -638,7 +638,7 @@ err restore_run(const struct restore_options *options, struct arena *arena, cons
     if (e.code && !*ret_reason)
         *ret_reason = err_text(e);
     if (e.code)
-        tell_whereabouts(&self);
+        report_whereabouts(&self);
     set_aside_done(&self.aside);
     snapshot_file_close(&self.file);
     membership_free(self.founding.members);

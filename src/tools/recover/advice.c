@@ -3,7 +3,7 @@
 #include "base/time_text.h"
 #include "base/units.h"
 #include "cli/text.h"
-#include "doctor/judge.h"
+#include "doctor/check.h"
 #include "state/default_bump.h"
 
 #include <inttypes.h>
@@ -44,7 +44,7 @@ static void say(const struct commands *self, const char *situation, const char *
 
 static void remark(const struct commands *self, char *text)
 {
-    CHART_ADD(self->arena, self->advice, remarks, text);
+    REPORT_ADD(self->arena, self->advice, remarks, text);
 }
 
 static void offer(const struct commands *self, char *text, const char *flags)
@@ -52,7 +52,7 @@ static void offer(const struct commands *self, char *text, const char *flags)
     Recoverpb__Answer *answer = RECOVER_NEW(self->arena, Answer, answer);
     answer->text = text;
     answer->step = commands_again(self, flags);
-    CHART_ADD(self->arena, self->advice, answers, answer);
+    REPORT_ADD(self->arena, self->advice, answers, answer);
 }
 
 /* ── Sources ────────────────────────────────────────────────────────────────────────────────── */

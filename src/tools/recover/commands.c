@@ -46,16 +46,16 @@ static Recoverpb__Step *step_new(const struct commands *self, const char *where,
                                  const char *command)
 {
     Recoverpb__Step *step = RECOVER_NEW(self->arena, Step, step);
-    step->where = chart_text(self->arena, where);
-    step->host = chart_text(self->arena, host);
-    step->command = chart_text(self->arena, command);
+    step->where = report_text(self->arena, where);
+    step->host = report_text(self->arena, host);
+    step->command = report_text(self->arena, command);
     return step;
 }
 
 static void add(const struct commands *self, const char *where, const char *host,
                 const char *command)
 {
-    CHART_ADD(self->arena, self->advice, steps, step_new(self, where, host, command));
+    REPORT_ADD(self->arena, self->advice, steps, step_new(self, where, host, command));
 }
 
 static void on_host(const struct commands *self, int index, const char *command)
@@ -120,7 +120,7 @@ Recoverpb__Step *commands_again(const struct commands *self, const char *flags)
 
 static void go_on(const struct commands *self, int index, const Recoverpb__Facts *facts)
 {
-    CHART_ADD(self->arena, self->advice, steps, recover_on(self, index, facts, ""));
+    REPORT_ADD(self->arena, self->advice, steps, recover_on(self, index, facts, ""));
 }
 
 static void go_on_anywhere(const struct commands *self, const char *where)
@@ -311,8 +311,8 @@ static void add_rejoin(const struct commands *self)
                 TEXT("printf '\\n%%s\\n' %s >>%s", WORD(TEXT("ETCD_JOIN=\"%s\"", peers)),
                      WORD(own->settings_file)));
     else
-        CHART_ADD(self->arena, self->advice, remarks,
-                  TEXT("Before you start %s, give it the setting --join=%s.", own->name, peers));
+        REPORT_ADD(self->arena, self->advice, remarks,
+                   TEXT("Before you start %s, give it the setting --join=%s.", own->name, peers));
     on_host(self, plan->subject, ENABLE);
     if (plan->hosts && !side_entry(plan->side, self->facts, plan->subject))
         as_client(
@@ -367,7 +367,7 @@ static void add_restore(const struct commands *self)
         on_host(self, i, HOST_IS(host_at(self, i), RUNS) ? START : ENABLE);
     Recoverpb__Facts *after = facts_after_step(self);
     after->n_sources = 0;
-    after->keep = chart_text(self->arena, "");
+    after->keep = report_text(self->arena, "");
     if (plan->side)
         after->wanted_voters =
             MAX(plan->wanted_voters, (unsigned)__builtin_popcountll(plan->side->voters));
@@ -383,8 +383,8 @@ static void add_revert(const struct commands *self)
                          self->plan->side->revision));
     const char *file = self->plan->source ? bring_to_client(self, self->plan->source) : NULL;
     const char *source = file ? TEXT("--from %s", file) : TEXT("--rev %" PRId64, wish->revision);
-    CHART_ADD(self->arena, self->advice, remarks,
-              TEXT("Delete the snapshots in your home folder once you are sure."));
+    REPORT_ADD(self->arena, self->advice, remarks,
+               TEXT("Delete the snapshots in your home folder once you are sure."));
     as_client(self, TEXT("revert --prefix %s -- %s", source, keys));
 }
 

@@ -73,7 +73,7 @@ static void merge(Recoverpb__Facts *self, Recoverpb__Host *host, struct arena *a
     int at = facts_find(self, host);
     if (at < 0) {
         if (self->n_hosts < FACTS_HOSTS_MAX)
-            CHART_ADD(arena, self, hosts, host);
+            REPORT_ADD(arena, self, hosts, host);
         return;
     }
     Recoverpb__Host *known = self->hosts[at];
@@ -95,14 +95,14 @@ static char **texts_of(struct text_list list, struct arena *arena)
 {
     char **texts = ARENA_ARRAY(arena, char *, list.count);
     for (size_t i = 0; i < list.count; i++)
-        texts[i] = chart_text(arena, list.items[i]);
+        texts[i] = report_text(arena, list.items[i]);
     return texts;
 }
 
 Recoverpb__Host *facts_entry_of(const struct member *member, struct arena *arena)
 {
     Recoverpb__Host *entry = RECOVER_NEW(arena, Host, host);
-    entry->name = chart_text(arena, member->name);
+    entry->name = report_text(arena, member->name);
     entry->member_id = member->id;
     entry->is_learner = member->learner;
     entry->peer_urls = texts_of(member->peer_urls, arena);
@@ -124,59 +124,59 @@ static Recoverpb__Host *entry_of_listed(const Doctorpb__Member *listed, struct a
 }
 
 /* The first problem that keeps this member, or the whole cluster, from working. */
-static char *trouble_of(const Doctorpb__Chart *chart, struct arena *arena)
+static char *trouble_of(const Doctorpb__Chart *report, struct arena *arena)
 {
-    for (size_t i = 0; i < chart->n_problems; i++) {
-        const Doctorpb__Problem *problem = chart->problems[i];
-        bool is_own = problem->is_unhealthy && problem->member_id == chart->member_id;
+    for (size_t i = 0; i < report->n_problems; i++) {
+        const Doctorpb__Problem *problem = report->problems[i];
+        bool is_own = problem->is_unhealthy && problem->member_id == report->member_id;
         if (is_own || strcmp(problem->rule, "alarm") == 0)
             return arena_printf(arena, "%s %s. %s",
                                 problem->name[0] ? problem->name : "The cluster", problem->text,
                                 problem->remedy);
     }
-    return chart_text(arena, "");
+    return report_text(arena, "");
 }
 
-/* etcd's peer port does not say who answers, so its chart is named after the link. */
-static bool is_own_entry(const Doctorpb__Chart *chart, const Recoverpb__Host *entry)
+/* etcd's peer port does not say who answers, so its report is named after the link. */
+static bool is_own_entry(const Doctorpb__Chart *report, const Recoverpb__Host *entry)
 {
-    char *name = chart->name;
+    char *name = report->name;
     const Recoverpb__Host at_url = {.peer_urls = &name, .n_peer_urls = 1};
-    return chart->member_id ? entry->member_id == chart->member_id
-                            : strcmp(entry->name, name) == 0 || share_a_url(entry, &at_url);
+    return report->member_id ? entry->member_id == report->member_id
+                             : strcmp(entry->name, name) == 0 || share_a_url(entry, &at_url);
 }
 
-void facts_add_chart(Recoverpb__Facts *self, const Doctorpb__Chart *chart, struct arena *arena)
+void facts_add_report(Recoverpb__Facts *self, const Doctorpb__Chart *report, struct arena *arena)
 {
-    if (chart->kind != DOCTORPB__KIND__MEMBER && chart->kind != DOCTORPB__KIND__OTHER)
+    if (report->kind != DOCTORPB__KIND__MEMBER && report->kind != DOCTORPB__KIND__OTHER)
         return;
     Recoverpb__Host *host = RECOVER_NEW(arena, Host, host);
-    const struct origin origin = origin_parse(bytes_str(chart->origin));
+    const struct origin origin = origin_parse(bytes_str(report->origin));
     struct history history = {0};
-    (void)history_parse(bytes_str(chart->history), &history);
-    host->name = chart->name;
+    (void)history_parse(bytes_str(report->history), &history);
+    host->name = report->name;
     host->state = RECOVERPB__STATE__RUNS;
-    host->member_id = chart->member_id;
-    host->cluster_id = chart->cluster_id;
-    host->history = chart->history;
+    host->member_id = report->member_id;
+    host->cluster_id = report->cluster_id;
+    host->history = report->history;
     host->history_id = history.id;
     host->origin_revision = origin.revision;
     host->origin_digest = origin.digest;
     host->term = history.newest.term;
     host->index = history.newest.index;
-    host->revision = chart->revision;
-    host->compact_revision = chart->compact_revision;
-    host->shared_revision = chart->shared_revision;
-    host->is_etcd = chart->kind == DOCTORPB__KIND__OTHER;
-    host->has_leader = !chart->is_leaderless && (!host->is_etcd || chart->revision);
-    host->is_read_replica = chart->is_read_replica;
-    host->trouble = trouble_of(chart, arena);
-    host->peer_urls = chart->peer_urls;
-    host->n_peer_urls = chart->n_peer_urls;
-    for (size_t i = 0; i < chart->n_members; i++) {
-        Recoverpb__Host *entry = entry_of_listed(chart->members[i], arena);
-        CHART_ADD(arena, host, members, entry);
-        if (!is_own_entry(chart, entry))
+    host->revision = report->revision;
+    host->compact_revision = report->compact_revision;
+    host->shared_revision = report->shared_revision;
+    host->is_etcd = report->kind == DOCTORPB__KIND__OTHER;
+    host->has_leader = !report->is_leaderless && (!host->is_etcd || report->revision);
+    host->is_read_replica = report->is_read_replica;
+    host->trouble = trouble_of(report, arena);
+    host->peer_urls = report->peer_urls;
+    host->n_peer_urls = report->n_peer_urls;
+    for (size_t i = 0; i < report->n_members; i++) {
+        Recoverpb__Host *entry = entry_of_listed(report->members[i], arena);
+        REPORT_ADD(arena, host, members, entry);
+        if (!is_own_entry(report, entry))
             continue;
         host->name = host->is_etcd ? entry->name : host->name;
         host->member_id = entry->member_id;
@@ -199,11 +199,11 @@ void facts_add_sources(Recoverpb__Facts *self, const Recoverpb__Facts *found, ch
             is_outdated |= strcmp(earlier[i]->host, machine) == 0 &&
                            earlier[i]->kind == found->sources[j]->kind;
         if (!is_outdated)
-            CHART_ADD(arena, self, sources, earlier[i]);
+            REPORT_ADD(arena, self, sources, earlier[i]);
     }
     for (size_t i = 0; i < found->n_sources; i++) {
         found->sources[i]->host = machine;
-        CHART_ADD(arena, self, sources, found->sources[i]);
+        REPORT_ADD(arena, self, sources, found->sources[i]);
     }
 }
 
@@ -256,10 +256,10 @@ Recoverpb__Facts *facts_to_hand_on(const Recoverpb__Facts *self, bool is_after_s
     *copy = *self;
     copy->n_hosts = copy->n_sources = copy->n_folders = 0;
     for (size_t i = 0; i < self->n_hosts; i++)
-        CHART_ADD(arena, copy, hosts, host_to_hand_on(self->hosts[i], is_after_step, arena));
+        REPORT_ADD(arena, copy, hosts, host_to_hand_on(self->hosts[i], is_after_step, arena));
     for (size_t i = 0; i < self->n_sources; i++)
         if (!is_after_step || (!self->wish && source_is_backup(self->sources[i])))
-            CHART_ADD(arena, copy, sources, self->sources[i]);
+            REPORT_ADD(arena, copy, sources, self->sources[i]);
     if (is_after_step) {
         copy->wish = NULL;
         copy->restore_revision = 0;
@@ -279,7 +279,7 @@ const char *facts_format(const Recoverpb__Facts *self, struct arena *arena)
 
 err facts_parse(const char *text, int64_t now_s, struct arena *arena, Recoverpb__Facts **ret_facts)
 {
-    uint8_t *bytes = arena_alloc_bytes(arena, base64_room(strlen(text)));
+    uint8_t *bytes = arena_alloc_bytes(arena, base64_capacity(strlen(text)));
     size_t len;
     Recoverpb__Facts *self;
     TRY(base64_read(bytes_str(text), bytes, &len));

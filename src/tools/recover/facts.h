@@ -7,7 +7,7 @@
 #pragma once
 
 #include "datadir/newest.h"
-#include "peer/chart.h"
+#include "peer/report.h"
 #include "recoverpb.pb-c.h"
 
 /* A set of hosts has a bit for each. More hosts are left out. */
@@ -15,9 +15,9 @@
 /* What was seen of a stopped host counts for so long. */
 #define FACTS_LIFE_S 3600
 
-/* An empty message: RECOVER_NEW(arena, Host, host). CHART_ADD appends to its lists. */
+/* An empty message: RECOVER_NEW(arena, Host, host). REPORT_ADD appends to its lists. */
 #define RECOVER_NEW(arena, Type, type) \
-    ((Recoverpb__##Type *)chart_message_new((arena), &recoverpb__##type##__descriptor))
+    ((Recoverpb__##Type *)report_message_new((arena), &recoverpb__##type##__descriptor))
 #define HOST_IS(host, what)     ((host)->state == RECOVERPB__STATE__##what)
 #define SOURCE_IS(source, what) ((source)->kind == RECOVERPB__SOURCE__KIND__##what)
 
@@ -31,8 +31,8 @@ int facts_find(const Recoverpb__Facts *self, const Recoverpb__Host *like);
 /* A host that is not silent replaces what was known of it. The entries of its member list are added
  * as silent hosts. */
 void facts_add_host(Recoverpb__Facts *self, Recoverpb__Host *host, struct arena *arena);
-/* Leaves out a chart that is not of a running member. */
-void facts_add_chart(Recoverpb__Facts *self, const Doctorpb__Chart *chart, struct arena *arena);
+/* Leaves out a report that is not of a running member. */
+void facts_add_report(Recoverpb__Facts *self, const Doctorpb__Chart *report, struct arena *arena);
 /* Replaces the sources of the same kinds that this machine has shown in an earlier run. */
 void facts_add_sources(Recoverpb__Facts *self, const Recoverpb__Facts *found, char *machine,
                        struct arena *arena);

@@ -24,9 +24,9 @@ static Recoverpb__Host *host_at(const char *name, const struct url *urls, size_t
                                 struct arena *arena)
 {
     Recoverpb__Host *host = RECOVER_NEW(arena, Host, host);
-    host->name = chart_text(arena, name);
+    host->name = report_text(arena, name);
     for (size_t i = 0; i < count; i++)
-        CHART_ADD(arena, host, peer_urls, chart_text(arena, urls[i].text));
+        REPORT_ADD(arena, host, peer_urls, report_text(arena, urls[i].text));
     return host;
 }
 
@@ -68,15 +68,15 @@ static const Recoverpb__Source *add_folder(const struct look *self, Recoverpb__S
         return NULL;
     Recoverpb__Source *source = RECOVER_NEW(self->arena, Source, source);
     source->kind = kind;
-    source->place = chart_text(self->arena, io_path_absolute(folder, self->arena));
+    source->place = report_text(self->arena, io_path_absolute(folder, self->arena));
     source->wal_dir =
-        chart_text(self->arena, *wal_dir ? io_path_absolute(wal_dir, self->arena) : "");
+        report_text(self->arena, *wal_dir ? io_path_absolute(wal_dir, self->arena) : "");
     source->revision = glance.revision;
     source->cluster_id = glance.cluster_id;
     source->history_id = glance.history_id;
     source->term = glance.term;
     source->index = glance.index;
-    CHART_ADD(self->arena, self->found, sources, source);
+    REPORT_ADD(self->arena, self->found, sources, source);
     return source;
 }
 
@@ -116,7 +116,7 @@ static void take_log(const struct look *self, const struct observation *seen)
     if (logged_members_read(boot, &members).code)
         return;
     for (size_t i = 0; i < members->count; i++)
-        CHART_ADD(self->arena, own, members, facts_entry_of(&members->members[i], self->arena));
+        REPORT_ADD(self->arena, own, members, facts_entry_of(&members->members[i], self->arena));
     membership_free(members);
 }
 
@@ -139,7 +139,7 @@ static void observe(const struct look *self)
     self->own->origin_digest = boot_known_origin(boot).digest;
     if (HOST_IS(self->own, UNCLEAR) || HOST_IS(self->own, DAMAGED))
         self->own->trouble =
-            chart_text(self->arena, seen.objection.reason ?: seen.cause.reason ?: "");
+            report_text(self->arena, seen.objection.reason ?: seen.cause.reason ?: "");
     if (seen.facts.log == PART_INTACT)
         take_log(self, &seen);
     observation_done(&seen);
@@ -184,10 +184,10 @@ static void list_kept_folders(const struct look *self)
     for (size_t i = 0; i < self->host->facts.kept_count; i++) {
         const struct host_folder *kept = &self->host->facts.kept[i];
         Recoverpb__Folder *folder = RECOVER_NEW(self->arena, Folder, folder);
-        folder->path = chart_text(self->arena, kept->path);
+        folder->path = report_text(self->arena, kept->path);
         folder->bytes = kept->bytes;
         folder->age_seconds = kept->age_s;
-        CHART_ADD(self->arena, self->found, folders, folder);
+        REPORT_ADD(self->arena, self->found, folders, folder);
     }
 }
 
@@ -208,11 +208,11 @@ static void expect(const struct look *self, const Recoverpb__Facts *facts, Docto
         if (!host->n_peer_urls || was_asked(asked, host->peer_urls[0]) ||
             asked->n_members == MEMBERS_MAX)
             continue;
-        Doctorpb__Member *member = CHART_NEW(self->arena, Member, member);
+        Doctorpb__Member *member = REPORT_NEW(self->arena, Member, member);
         member->peer_urls = host->peer_urls;
         member->n_peer_urls = host->n_peer_urls;
-        CHART_ADD(self->arena, asked, members, member);
-        CHART_ADD(self->arena, self->host->expected, members, member);
+        REPORT_ADD(self->arena, asked, members, member);
+        REPORT_ADD(self->arena, self->host->expected, members, member);
     }
 }
 
@@ -220,20 +220,20 @@ static void expect(const struct look *self, const Recoverpb__Facts *facts, Docto
 static void ask_members(const struct look *self, const Recoverpb__Facts *known)
 {
     Recoverpb__Facts *of_settings = RECOVER_NEW(self->arena, Facts, facts);
-    Doctorpb__Chart *asked = CHART_NEW(self->arena, Chart, chart);
+    Doctorpb__Chart *asked = REPORT_NEW(self->arena, Chart, chart);
     struct stand_in *stand_in;
     add_hosts_of_settings(self, of_settings);
     if (stand_in_new(self->host, &stand_in).code)
         return;
     for (unsigned round = 0; round < 2; round++) {
-        struct charts charts = {0};
+        struct reports reports = {0};
         self->host->expected->n_members = 0;
         expect(self, self->found, asked);
         expect(self, known, asked);
         expect(self, of_settings, asked);
-        stand_in_ask(stand_in, &charts);
-        for (size_t i = 0; i < charts.count; i++)
-            facts_add_chart(self->found, charts.items[i], self->arena);
+        stand_in_ask(stand_in, &reports);
+        for (size_t i = 0; i < reports.count; i++)
+            facts_add_report(self->found, reports.items[i], self->arena);
     }
     stand_in_free(stand_in);
 }
@@ -271,12 +271,12 @@ Recoverpb__Facts *own_host_look(struct host *host, const Recoverpb__Facts *known
     own->is_here = own->is_visited = true;
     if (fault_of_settings(host) || !host->may_dial) {
         own->state = RECOVERPB__STATE__UNCLEAR;
-        own->trouble = chart_text(arena, fault_of_settings(host) ?: "TLS cannot be set up");
+        own->trouble = report_text(arena, fault_of_settings(host) ?: "TLS cannot be set up");
         facts_add_host(self.found, own, arena);
         return self.found;
     }
     own->is_read_replica = config_learner_role(&host->config) == LEARNER_REPLICA;
-    own->settings_file = chart_text(
+    own->settings_file = report_text(
         arena, host->settings_file && !host->config.from_file ? host->settings_file : "");
     own->state = RECOVERPB__STATE__STARTING;
     list_kept_folders(&self);
@@ -291,6 +291,6 @@ Recoverpb__Facts *own_host_look(struct host *host, const Recoverpb__Facts *known
         may_hold_lost_writes(&self, known))
         read_kept_folders(&self);
     own->is_unconfigured = HOST_IS(own, EMPTY) && self.found->n_hosts == 1 &&
-                           !chart_urls_leave_host(own->peer_urls, own->n_peer_urls);
+                           !report_urls_leave_host(own->peer_urls, own->n_peer_urls);
     return self.found;
 }

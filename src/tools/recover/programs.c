@@ -34,7 +34,7 @@ static struct program_answer ask(char **argv, int silence_ms, struct arena *aren
     for (char *rest = text ? arena_copy_str(arena, bytes_str(text)) : NULL; rest && *rest;) {
         const char *line = strsep(&rest, "\n");
         if (!bytes_has_prefix(bytes_str(line), BYTES_LIT(PROGRAMS_FACTS)))
-            CHART_ADD(arena, &answer, remarks, chart_text(arena, line));
+            REPORT_ADD(arena, &answer, remarks, report_text(arena, line));
         else if (facts_parse(line + strlen(PROGRAMS_FACTS), 0, arena, &answer.facts).code)
             answer.has_ended = false;
     }

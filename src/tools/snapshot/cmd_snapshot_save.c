@@ -67,7 +67,7 @@ static const char *receive(struct saving *self)
     };
     int code = ctl_connect(ctl, ctl->options.endpoints);
     if (!code && request.timeout_ms == CLIENT_NO_TIMEOUT)
-        ctl_tell_outages(ctl);
+        ctl_report_outages(ctl);
     if (!code)
         code = ctl_try(ctl, &request, &response, &error);
     if (code)
@@ -115,7 +115,7 @@ static const char *save(struct saving *self)
 }
 
 /* For people and the mail of cron: what was saved, how large, at which revision. */
-static void tell(struct saving *self, uint64_t begin_ns)
+static void announce(struct saving *self, uint64_t begin_ns)
 {
     char size[SIZE_TEXT_MAX];
     size_text(self->offset, size);
@@ -159,7 +159,7 @@ int command_run_snapshot_save(struct ctl *ctl, const void *options, struct strin
     int code = saving_run(&saving);
     if (code)
         return code;
-    tell(&saving, begin_ns);
+    announce(&saving, begin_ns);
     (void)printf("Snapshot saved at %s\n", saving.path);
     if (saving.version[0])
         (void)printf("Server version %s\n", saving.version);

@@ -21,7 +21,7 @@ const char *restoring_bump_flags(uint64_t bump_revision, struct arena *arena)
 }
 
 /* It names the bump and the whole token, because other hosts' tools may have other defaults. */
-static void tell_other_hosts(const struct restore_options *options, struct arena *arena)
+static void report_other_hosts(const struct restore_options *options, struct arena *arena)
 {
     struct cluster_list list;
     const char *unused, *others = "";
@@ -45,7 +45,7 @@ static void tell_other_hosts(const struct restore_options *options, struct arena
 }
 
 /* A restore makes only voters. A learner that stays as it is serves reads of the replaced data. */
-static void tell_of_learners(const struct restore_options *options, struct arena *arena)
+static void report_of_learners(const struct restore_options *options, struct arena *arena)
 {
     AUTO(snapshot_file_close) struct snapshot_file file = {0};
     struct membership *saved;
@@ -133,8 +133,8 @@ int restoring_run(const struct restore_options *options, bool with_log, struct a
                       "0 restores as etcd does.\n",
                       options->bump_revision,
                       text_shell_word(restore_token(options, arena), arena));
-    tell_of_learners(options, arena);
-    tell_other_hosts(options, arena);
+    report_of_learners(options, arena);
+    report_other_hosts(options, arena);
     if (options->for_etcd && !options->target.major)
         (void)fputs(
             "For an etcd that is older than the snapshot's cluster version, restore with "

@@ -26,7 +26,7 @@ err snapshot_output_open(struct snapshot_output *self, const char *path, struct 
  * *ret_revision: of its last change. Fails: ERR_MISMATCH, ERR_CORRUPT, ERR_DISK_FULL, ERR_IO. */
 err snapshot_output_check(struct snapshot_output *self, uint64_t bytes, struct arena *arena,
                           int64_t *ret_revision);
-/* Gives it its name, durably. What had the name before gives its room back in pieces, unless
+/* Gives it its name, durably. What had the name before gives its space back in pieces, unless
  * somebody is still reading it. If the rename fails and leaves no such file, the new one stays as
  * `scratch`, and stderr says so. */
 err snapshot_output_publish(struct snapshot_output *self);

@@ -125,7 +125,7 @@ static const char *check_one(struct ctl *ctl, const char *path)
         return "no connection";
     uint64_t timeout_ms = ctl_long_timeout_ms(ctl);
     if (timeout_ms == CLIENT_NO_TIMEOUT)
-        ctl_tell_outages(ctl);
+        ctl_report_outages(ctl);
     for (unsigned polls = 0;; polls++) {
         const struct client_result result = ctl_ask_status(ctl, CLIENT_ANY_ENDPOINT, timeout_ms);
         const Etcdserverpb__StatusResponse *status = (const void *)result.response;

@@ -59,7 +59,7 @@ static unsigned distance(const char *a, const char *b)
 }
 
 /* parent: the root or a group. */
-static void tell_unknown(const struct command *parent, const char *name)
+static void report_unknown(const struct command *parent, const char *name)
 {
     bool any = false;
     const char *space = parent == root ? "" : " ", *group = parent == root ? "" : parent->name;
@@ -302,7 +302,7 @@ int command_main(struct ctl *ctl, const struct command *program, struct strings 
     ctl->flags = sets[0];
     ctl->own_flags = sets[set_count - 1];
     if (unknown) {
-        tell_unknown(self, unknown);
+        report_unknown(self, unknown);
         return CTL_ERROR;
     }
     if (!err_ok(e))

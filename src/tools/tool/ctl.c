@@ -122,7 +122,7 @@ void ctl_log_failure(struct ctl *self, const char *method, const struct client_r
     LOG_AT(LOG_WARN, "etcd-client", "retrying of unary invoker failed",
            LOG_STRS("endpoints", self->options.endpoints.items), LOG_STR("method", method),
            LOG_STR("error", error));
-    if (result->fate != CLIENT_FATE_TOLD)
+    if (result->fate != CLIENT_FATE_REPORTED)
         LOG_AT(LOG_WARN, "etcd-client", client_fate_text(result->fate), LOG_STR("method", method));
     log_done();
 }
@@ -137,7 +137,7 @@ const char *ctl_failure(struct ctl *self, const struct client_method *method, in
     return ctl_error_text(self, result);
 }
 
-void ctl_tell_outages(struct ctl *self)
+void ctl_report_outages(struct ctl *self)
 {
     unreachable_notice_stop(&self->notice);
     unreachable_notice_start(&self->notice, self->loop, self->client);

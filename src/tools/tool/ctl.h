@@ -118,7 +118,7 @@ int ctl_log_in(struct ctl *self);
 int ctl_client(struct ctl *self);
 /* For a command that waits for a connection without limit, once it has its client: says on a
  * terminal when it cannot connect. */
-void ctl_tell_outages(struct ctl *self);
+void ctl_report_outages(struct ctl *self);
 /* What etcdctl says of a failed call. */
 const char *ctl_error_text(struct ctl *self, const struct client_result *result);
 /* The log line that precedes it on stderr. */

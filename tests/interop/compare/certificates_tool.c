@@ -17,7 +17,7 @@ enum { ROLE, CA, CERT, KEY, CRL, HOST, CN, FIELDS };
 /* Returns the first message of the other end. */
 static err converse(struct tls_engine *engine, int fd, char *message, size_t cap, size_t *ret_len)
 {
-    uint8_t room[4096];
+    uint8_t scratch[4096];
     for (struct bytes input = {0};;) {
         err e = ERR_AGAIN;
         if (!engine->established) {
@@ -32,14 +32,14 @@ static err converse(struct tls_engine *engine, int fd, char *message, size_t cap
         buf_clear(&engine->output);
         if (!err_is(e, ERR_AGAIN))
             return e;
-        ssize_t n = read(fd, room, sizeof(room));
+        ssize_t n = read(fd, scratch, sizeof(scratch));
         if (n <= 0)
             return ERR_CLOSED;
-        input = bytes_of(room, (size_t)n);
+        input = bytes_of(scratch, (size_t)n);
     }
 }
 
-static void judge_handshake(char **fields, int fd)
+static void check_handshake(char **fields, int fd)
 {
     const char *const names[] = {fields[CN][0] ? fields[CN] : NULL, NULL};
     const struct tls_settings settings = {.ca_file = fields[CA],
@@ -65,7 +65,7 @@ static void judge_handshake(char **fields, int fd)
     tls_context_free(context);
 }
 
-static void judge_token_keys(char **fields)
+static void check_token_keys(char **fields)
 {
     const struct token_options options = {.sign_method = bytes_str(fields[ROLE]),
                                           .private_key_file = bytes_str(fields[KEY]),
@@ -91,12 +91,12 @@ int main(int argc, char **argv)
             fields[i] = strsep(&rest, "\t\n");
         CHECK(fields[FIELDS - 1]);
         if (strcmp(fields[ROLE], "serve") != 0 && strcmp(fields[ROLE], "dial") != 0) {
-            judge_token_keys(fields);
+            check_token_keys(fields);
             continue;
         }
         int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         CHECK(fd >= 0 && connect(fd, (struct sockaddr *)&address.storage, address.len) == 0);
-        judge_handshake(fields, fd);
+        check_handshake(fields, fd);
         (void)close(fd);
     }
     return 0;

@@ -137,10 +137,10 @@ int main(void)
 {
     char *args[WORDS_MAX], *environment[WORDS_MAX], *word = NULL;
     int argc = 0, variables = 0;
-    size_t room = 0;
+    size_t capacity = 0;
     AUTO(arena_done) struct arena arena;
     arena_init(&arena, 4096);
-    while (getdelim(&word, &room, '\0', stdin) > 0 && argc + variables < WORDS_MAX) {
+    while (getdelim(&word, &capacity, '\0', stdin) > 0 && argc + variables < WORDS_MAX) {
         if (word[0]) {
             char **to = word[0] == 'A' ? &args[argc++] : &environment[variables++];
             *to = arena_copy_str(&arena, bytes_str(word + 1));

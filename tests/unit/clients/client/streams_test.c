@@ -144,7 +144,7 @@ static struct {
     struct client_watch *watch;
 } t;
 
-static void on_told(void *ctx, const Etcdserverpb__WatchResponse *response)
+static void on_report(void *ctx, const Etcdserverpb__WatchResponse *response)
 {
     for (size_t i = 0; i < response->n_events; i++)
         t.revisions[t.count++] = response->events[i]->kv->mod_revision;
@@ -179,7 +179,7 @@ static struct client_watch_request request_of(int64_t start_revision)
 {
     return (struct client_watch_request){.key = BYTES_LIT("k"),
                                          .start_revision = start_revision,
-                                         .told = on_told,
+                                         .reported = on_report,
                                          .created = on_created,
                                          .ended = on_ended};
 }
@@ -226,7 +226,7 @@ static int teardown(void **state)
 
 /* ---- tests ------------------------------------------------------------------------------ */
 
-static void a_watch_goes_on_behind_what_it_has_told(void **state)
+static void a_watch_goes_on_behind_what_it_has_reported(void **state)
 {
     const struct client_watch_request request = request_of(5);
     s.events = 3;
@@ -249,7 +249,7 @@ static void a_watch_from_now_on_begins_behind_its_creation(void **state)
     assert_int_equal(s.start_revision, 101);
 }
 
-static void progress_counts_as_told(void **state)
+static void progress_counts_as_reported(void **state)
 {
     const struct client_watch_request request = request_of(5);
     (void)client_watch_start(f.stream, &request);
@@ -336,7 +336,7 @@ static void events_of_nobody_are_dropped(void **state)
     assert_int_equal(t.created, 1);
 }
 
-static void a_paused_stream_tells_nothing(void **state)
+static void a_paused_stream_reports_nothing(void **state)
 {
     const struct client_watch_request request = request_of(5);
     (void)client_watch_start(f.stream, &request);
@@ -436,7 +436,7 @@ static void use_stream(void *ctx, const struct client_result *result)
     (void)client_watch_start(f.stream, &request);
 }
 
-static void a_stream_may_be_used_until_its_end_is_told(void **state)
+static void a_stream_may_be_used_until_its_end_is_reported(void **state)
 {
     const struct client_watch_request request = request_of(5);
     (void)client_watch_start(f.stream, &request);
@@ -492,19 +492,19 @@ static void a_lease_is_lost_where_nobody_answers_in_its_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_watch_goes_on_behind_what_it_has_told),
+        TEST(a_watch_goes_on_behind_what_it_has_reported),
         TEST(a_watch_from_now_on_begins_behind_its_creation),
-        TEST(progress_counts_as_told),
+        TEST(progress_counts_as_reported),
         TEST(what_the_server_cancels_ends),
         TEST(only_a_cluster_without_leader_ends_them),
         TEST(what_another_member_would_refuse_too_ends_them),
         TEST(cancelled_watches_say_nothing),
         TEST(events_of_nobody_are_dropped),
-        TEST(a_paused_stream_tells_nothing),
+        TEST(a_paused_stream_reports_nothing),
         TEST(a_watch_does_not_keep_calls_from_a_new_connection),
         TEST(an_endpoints_name_outlives_its_connection),
         TEST(refusals_during_a_drain_do_not_delay_the_resumption),
-        TEST(a_stream_may_be_used_until_its_end_is_told),
+        TEST(a_stream_may_be_used_until_its_end_is_reported),
         TEST(a_lease_is_renewed_over_a_dead_member),
         TEST(a_lease_that_is_gone_is_lost),
         TEST(a_lease_is_lost_where_nobody_answers_in_its_time),

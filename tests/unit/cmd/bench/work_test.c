@@ -146,7 +146,7 @@ static void test_config(void **state)
     struct work_config config = config_of(WORK_PUT);
     work_init(&work, &config); /* for teardown */
     assert_null(work_config_check(&config));
-    config.key_bytes = 4; /* no room for "k1000" */
+    config.key_bytes = 4; /* no space for "k1000" */
     assert_non_null(work_config_check(&config));
     config = config_of(WORK_LIST);
     config.list_keys = 1001;

@@ -1,4 +1,4 @@
-/* The judge of health, with every pair of troubles at every pair of members. */
+/* The tracker of health, with every pair of troubles at every pair of members. */
 #include "health/arbiter.h"
 #include "health/quorum.h"
 
@@ -92,8 +92,8 @@ static void one_of_two_full_members_may_be_removed(void **ctx)
 static void a_member_and_its_peers_agree_whether_it_is_healthy(void **ctx)
 {
     for (unsigned own = 0; own < 1u << TROUBLE_COUNT; own += TROUBLE_DISK_FULL) {
-        unsigned told = troubles_of_condition(bytes_str(troubles_condition(own)));
-        assert_int_equal(troubles_imply(told, NOT_HEALTHY), troubles_imply(own, NOT_HEALTHY));
+        unsigned reported = troubles_of_condition(bytes_str(troubles_condition(own)));
+        assert_int_equal(troubles_imply(reported, NOT_HEALTHY), troubles_imply(own, NOT_HEALTHY));
     }
     assert_int_equal(troubles_of_condition(BYTES_NONE), 0);
     assert_int_equal(troubles_of_condition(BYTES_LIT("of-a-later-release")), TROUBLE_BEHIND);

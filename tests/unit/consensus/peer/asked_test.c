@@ -112,7 +112,7 @@ static void test_removed_post(void **state)
     pair_free(pair);
 }
 
-/* What a member cannot judge it asks of the leader, and is told by status and text, as etcd's are.
+/* What a member cannot check it asks of the leader, and is told by status and text, as etcd's are.
  */
 static void test_promotion(void **state)
 {

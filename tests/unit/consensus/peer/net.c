@@ -147,7 +147,7 @@ static bool snapshot_piece(void *snapshot, struct bytes piece)
 {
     struct node *self = snapshot;
     assert_ok(buf_append(&self->state, piece));
-    return self->state_room == 0 || self->state.len < self->state_room;
+    return self->state_space == 0 || self->state.len < self->state_space;
 }
 
 static void snapshot_end(void *snapshot)

@@ -1,5 +1,5 @@
 /* Members on one loop, over loopback sockets, and relays between them that can be cut: what a
- * member is told of another is the relay's address. */
+ * member is notified of another is the relay's address. */
 #pragma once
 
 #include "../../lib/base/t.h"
@@ -33,7 +33,7 @@ struct node {
     struct peer_snapshot_in *state_from;
     uint64_t state_index;
     struct buf state;
-    size_t state_room; /* it pauses there; 0: never */
+    size_t state_space; /* it pauses there; 0: never */
     bool state_begun, state_ended, state_cut;
     bool state_refused; /* as if another were being written */
     struct cluster_version version;

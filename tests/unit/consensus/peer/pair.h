@@ -1,4 +1,4 @@
-/* Two members, A and B, each told of a relay in the other's place. */
+/* Two members, A and B, each notified of a relay in the other's place. */
 #pragma once
 
 #include "net.h"

@@ -347,14 +347,14 @@ static void test_snapshot_paused(void **state)
 {
     struct pair *pair = pair_up(NULL);
     struct sent_state sent = {.bytes = 8000000};
-    pair->b.state_room = 500000;
+    pair->b.state_space = 500000;
     send_state(pair, &sent);
-    NET_WAIT(&net, pair->b.state.len >= pair->b.state_room);
+    NET_WAIT(&net, pair->b.state.len >= pair->b.state_space);
     for (int i = 0; i < 20; i++)
         io_loop_run_once(net.loop, 5);
     /* What is on its way when the other side pauses is bounded: buffers of ours and of sockets. */
     assert_true(sent.given < sent.bytes);
-    pair->b.state_room = SIZE_MAX;
+    pair->b.state_space = SIZE_MAX;
     peers_snapshot_resume(pair->b.state_from);
     NET_WAIT(&net, pair->b.state_ended);
     assert_int_equal(pair->b.state.len, sent.bytes);
@@ -367,7 +367,7 @@ static void test_snapshot_outlasts_the_write_timeout(void **state)
 {
     struct pair *pair = pair_up(&(struct node_config){.write_timeout_ms = 100});
     struct sent_state sent = {.bytes = 1 << 28};
-    pair->b.state_room = 1;
+    pair->b.state_space = 1;
     send_state(pair, &sent);
     NET_WAIT(&net, pair->b.state.len > 0);
     for (uint64_t until_ms = clock_mono_ms() + 3500; clock_mono_ms() < until_ms;)
@@ -407,7 +407,7 @@ static void test_snapshot_fails(void **state)
     node_forget(&pair->a);
     node_forget(&pair->b);
     struct sent_state first = {.bytes = 4000000}, second = {.bytes = 10};
-    pair->b.state_room = 1000;
+    pair->b.state_space = 1000;
     send_state(pair, &first);
     NET_WAIT(&net, pair->b.state.len >= 1000);
     send_state(pair, &second);

@@ -26,7 +26,7 @@ struct world {
     struct prng prng;
 };
 
-static err older_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+static err older_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t capacity,
                          struct raft_entry *ret_entries, size_t *ret_count)
 {
     struct world *self = ctx;

@@ -259,7 +259,7 @@ static void receive_three(struct fixture *self)
     work(self);
 }
 
-static void votes_tell_what_is_committed(void **state)
+static void votes_report_what_is_committed(void **state)
 {
     static const struct {
         bool on;
@@ -427,13 +427,13 @@ static void idle_acknowledgements_wait_for_the_tick(void **state)
     fixture_done(&f);
 }
 
-static err failing_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+static err failing_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t capacity,
                            struct raft_entry *ret_entries, size_t *ret_count)
 {
     return ERR_IO;
 }
 
-static void a_storage_that_fails_is_told_of(void **state)
+static void a_storage_that_fails_is_reported_of(void **state)
 {
     struct raft_memory_storage *storage = raft_memory_storage_new();
     struct raft_entry e = {.index = 1, .term = 1};
@@ -485,12 +485,12 @@ int main(void)
         cmocka_unit_test(proposals_have_their_limit),
         cmocka_unit_test(an_heir_is_known_while_others_live),
         cmocka_unit_test(held_elections_do_not_start),
-        cmocka_unit_test(votes_tell_what_is_committed),
+        cmocka_unit_test(votes_report_what_is_committed),
         cmocka_unit_test(who_hears_of_a_change_asks_for_votes_anew),
         cmocka_unit_test(grouped_appends_leave_with_the_ready),
         cmocka_unit_test(a_probe_repeats_no_entries),
         cmocka_unit_test(idle_acknowledgements_wait_for_the_tick),
-        cmocka_unit_test(a_storage_that_fails_is_told_of),
+        cmocka_unit_test(a_storage_that_fails_is_reported_of),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

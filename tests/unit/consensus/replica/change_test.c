@@ -113,7 +113,7 @@ static void what_would_cost_the_quorum_is_refused(void **ctx)
     world_end(&w);
 }
 
-static void without_the_strict_check_members_do_as_they_are_told(void **ctx)
+static void without_the_strict_check_members_do_as_they_are_reported(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -162,7 +162,7 @@ static void changes_that_come_at_once_are_made_one_after_the_other(void **ctx)
     world_end(&w);
 }
 
-static void only_the_leader_judges_a_learner_and_others_ask_it(void **ctx)
+static void only_the_leader_checks_a_learner_and_others_ask_it(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -264,7 +264,7 @@ static void that_a_change_is_committed_is_durable_wherever_it_is_applied(void **
 }
 
 /* The entry never comes, since nobody sends to a removed member; but somebody says so. */
-static void who_is_told_of_its_removal_answers_whoever_asked_for_it(void **ctx)
+static void who_is_reported_of_its_removal_answers_whoever_asked_for_it(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -279,7 +279,7 @@ static void who_is_told_of_its_removal_answers_whoever_asked_for_it(void **ctx)
     gone->cut = true;
     world_run(&w, 300);
     assert_null(world_answer(&w, token));
-    replica_told_removed(gone->replica, w.now_ms);
+    replica_learn_removal(gone->replica, w.now_ms);
     assert_int_equal(world_await(&w, token, 10)->result.error.code, 0);
     assert_null(world_answer(&w, other));
     world_end(&w);
@@ -321,7 +321,7 @@ static void the_cluster_version_goes_down_and_up_again_by_the_leaders_word(void 
     world_run(&w, 5000);
     assert_int_equal(members_of(leader)->version.minor, 6);
     propose_downgrade(&w, leader, false, "");
-    /* It rises only when every member has told its version anew. */
+    /* It rises only when every member has reported its version anew. */
     for (unsigned i = 1; i < 3; i++) {
         world_run(&w, 5000);
         assert_int_equal(members_of(leader)->version.minor, 6);
@@ -532,12 +532,12 @@ int main(void)
         cmocka_unit_test(a_lone_member_takes_one_and_then_waits_until_it_has_started),
         cmocka_unit_test(who_is_added_among_many_requests_is_called),
         cmocka_unit_test(what_would_cost_the_quorum_is_refused),
-        cmocka_unit_test(without_the_strict_check_members_do_as_they_are_told),
+        cmocka_unit_test(without_the_strict_check_members_do_as_they_are_reported),
         cmocka_unit_test(changes_that_come_at_once_are_made_one_after_the_other),
-        cmocka_unit_test(only_the_leader_judges_a_learner_and_others_ask_it),
+        cmocka_unit_test(only_the_leader_checks_a_learner_and_others_ask_it),
         cmocka_unit_test(a_leader_that_is_removed_lets_another_lead_first),
         cmocka_unit_test(that_a_change_is_committed_is_durable_wherever_it_is_applied),
-        cmocka_unit_test(who_is_told_of_its_removal_answers_whoever_asked_for_it),
+        cmocka_unit_test(who_is_reported_of_its_removal_answers_whoever_asked_for_it),
         cmocka_unit_test(the_cluster_version_goes_down_and_up_again_by_the_leaders_word),
         cmocka_unit_test(a_joiner_is_ready_once_it_is_a_member_in_its_own_eyes),
         cmocka_unit_test(a_clock_behind_the_views_makes_no_member_ready),

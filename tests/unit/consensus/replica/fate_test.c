@@ -178,7 +178,7 @@ static void a_member_that_stood_still_waits_for_cancellations(void **ctx)
     end_with_puts(&w, 2);
 }
 
-static void a_leader_that_stood_still_judges_each_write_by_its_own_deadline(void **ctx)
+static void a_leader_that_stood_still_checks_each_write_by_its_own_deadline(void **ctx)
 {
     struct world w;
     struct node *leader = begin(&w, 3, 7, true), *follower = after(leader, 1);
@@ -262,7 +262,7 @@ int main(void)
         cmocka_unit_test(a_lost_write_whose_caller_has_given_up_is_not_repeated),
         cmocka_unit_test(a_change_of_members_whose_caller_has_given_up_is_not_sent),
         cmocka_unit_test(a_member_that_stood_still_waits_for_cancellations),
-        cmocka_unit_test(a_leader_that_stood_still_judges_each_write_by_its_own_deadline),
+        cmocka_unit_test(a_leader_that_stood_still_checks_each_write_by_its_own_deadline),
         cmocka_unit_test(a_leader_that_stood_still_for_long_takes_fresh_writes),
         cmocka_unit_test(a_member_that_is_cut_off_declines_what_it_has_not_sent),
         cmocka_unit_test(a_member_that_stood_still_does_not_take_itself_for_cut_off),

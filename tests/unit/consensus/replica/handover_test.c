@@ -192,7 +192,7 @@ static void a_stopping_leader_chooses_again_if_its_heir_dies(void **ctx)
     }
 }
 
-static void who_has_no_room_steps_back_and_the_others_go_on(void **ctx)
+static void who_has_no_space_steps_back_and_the_others_go_on(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -221,7 +221,7 @@ static void who_has_no_room_steps_back_and_the_others_go_on(void **ctx)
     world_end(&w);
 }
 
-static void without_room_on_a_majority_writes_are_refused_until_there_is(void **ctx)
+static void without_space_on_a_majority_writes_are_refused_until_there_is(void **ctx)
 {
     (void)ctx;
     for (unsigned dies = 0; dies < 2; dies++) {
@@ -248,7 +248,7 @@ static void without_room_on_a_majority_writes_are_refused_until_there_is(void **
     }
 }
 
-static void alone_without_room_a_member_refuses_writes_until_there_is(void **ctx)
+static void alone_without_space_a_member_refuses_writes_until_there_is(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -264,8 +264,8 @@ static void alone_without_room_a_member_refuses_writes_until_there_is(void **ctx
     world_end(&w);
 }
 
-/* Only its log has what was agreed on last: it leads though it has no room. */
-static void who_alone_can_lead_does_so_without_room(void **ctx)
+/* Only its log has what was agreed on last: it leads though it has no space. */
+static void who_alone_can_lead_does_so_without_space(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -284,7 +284,7 @@ static void who_alone_can_lead_does_so_without_room(void **ctx)
     world_end(&w);
 }
 
-static void a_member_without_room_delays_no_new_store_for_another(void **ctx)
+static void a_member_without_space_delays_no_new_store_for_another(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -355,11 +355,11 @@ int main(void)
         cmocka_unit_test(leadership_moves_when_asked),
         cmocka_unit_test(leadership_moves_beside_a_change_of_members),
         cmocka_unit_test(a_stopping_leader_chooses_again_if_its_heir_dies),
-        cmocka_unit_test(who_has_no_room_steps_back_and_the_others_go_on),
-        cmocka_unit_test(without_room_on_a_majority_writes_are_refused_until_there_is),
-        cmocka_unit_test(alone_without_room_a_member_refuses_writes_until_there_is),
-        cmocka_unit_test(who_alone_can_lead_does_so_without_room),
-        cmocka_unit_test(a_member_without_room_delays_no_new_store_for_another),
+        cmocka_unit_test(who_has_no_space_steps_back_and_the_others_go_on),
+        cmocka_unit_test(without_space_on_a_majority_writes_are_refused_until_there_is),
+        cmocka_unit_test(alone_without_space_a_member_refuses_writes_until_there_is),
+        cmocka_unit_test(who_alone_can_lead_does_so_without_space),
+        cmocka_unit_test(a_member_without_space_delays_no_new_store_for_another),
         cmocka_unit_test(a_new_store_stops_no_writes_beside_a_full_disk),
         cmocka_unit_test(a_new_store_stops_no_writes_beside_a_hung_disk),
     };

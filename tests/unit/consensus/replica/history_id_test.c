@@ -2,11 +2,11 @@
  * stores no history, so a member that restarts is like one that has run as etcd meanwhile. */
 #include "world.h"
 
-static void tell_no_id(struct node *from, struct node *to)
+static void report_no_id(struct node *from, struct node *to)
 {
-    struct history told = *replica_history(from->replica);
-    told.id = 0;
-    assert_int_equal(replica_peer_history(to->replica, from->id, &told), VERDICT_NONE);
+    struct history reported = *replica_history(from->replica);
+    reported.id = 0;
+    assert_int_equal(replica_peer_history(to->replica, from->id, &reported), VERDICT_NONE);
 }
 
 /* Returns a leader that has missed the ID. Before its term, the others may have reported none. */
@@ -20,7 +20,7 @@ static struct node *lead_without_id(struct world *w, bool with_old_reports)
     world_run(w, 500);
     assert_int_equal(replica_history(next->replica)->id, 0);
     for (unsigned i = 1; with_old_reports && i < 3; i++)
-        tell_no_id(&w->nodes[(next->at + i) % 3], next);
+        report_no_id(&w->nodes[(next->at + i) % 3], next);
     replica_transfer_leader(old->replica, 1, next->id, w->now_ms);
     world_run(w, 1000);
     assert_ptr_equal(world_lead(w), next);
@@ -35,7 +35,7 @@ static void no_second_id_is_drawn(bool with_old_reports)
     struct node *leader = lead_without_id(&w, with_old_reports);
     assert_int_equal(replica_history(leader->replica)->id, 0);
     for (unsigned i = 1; i < 3; i++)
-        tell_no_id(&w.nodes[(leader->at + i) % 3], leader);
+        report_no_id(&w.nodes[(leader->at + i) % 3], leader);
     world_run(&w, 1000);
     assert_int_not_equal(replica_history(leader->replica)->id, 0);
     world_end(&w);

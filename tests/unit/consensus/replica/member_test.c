@@ -406,7 +406,7 @@ static void a_physical_compaction_is_answered_once_it_is_done(void **ctx)
 }
 
 /* A sync that is asked for while a long deletion goes on cannot cover it: another one follows. */
-static void a_compaction_beside_a_long_deletion_gives_its_room_back(void **ctx)
+static void a_compaction_beside_a_long_deletion_gives_its_space_back(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -629,7 +629,7 @@ int main(void)
         cmocka_unit_test(a_member_is_removed_and_knows_it),
         cmocka_unit_test(replies_before_a_long_deletion_do_not_wait_for_it),
         cmocka_unit_test(a_physical_compaction_is_answered_once_it_is_done),
-        cmocka_unit_test(a_compaction_beside_a_long_deletion_gives_its_room_back),
+        cmocka_unit_test(a_compaction_beside_a_long_deletion_gives_its_space_back),
         cmocka_unit_test(members_are_listed_with_their_urls_while_one_has_never_come),
         cmocka_unit_test(a_full_tail_pauses_apply_until_it_is_flushed),
         cmocka_unit_test(the_only_voter_is_not_removed),

@@ -55,7 +55,7 @@ static void old_entries_go_and_the_newest_stay(void **ctx)
     world_end(&w);
 }
 
-static void who_has_no_room_makes_some_in_its_log(void **ctx)
+static void who_has_no_space_makes_some_in_its_log(void **ctx)
 {
     (void)ctx;
     struct world w;
@@ -377,7 +377,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(old_entries_go_and_the_newest_stay),
-        cmocka_unit_test(who_has_no_room_makes_some_in_its_log),
+        cmocka_unit_test(who_has_no_space_makes_some_in_its_log),
         cmocka_unit_test(a_slow_member_is_waited_for),
         cmocka_unit_test(a_silent_member_is_not_waited_for),
         cmocka_unit_test(a_member_that_installs_a_snapshot_is_waited_for),

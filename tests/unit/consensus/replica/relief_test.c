@@ -12,7 +12,7 @@ static struct node *begin(struct world *w, unsigned count, uint64_t keep_ms)
     w->compaction = (struct replica_compaction){.quota_percent = 80,
                                                 .quota_bytes = QUOTA_BYTES,
                                                 .keep_ms = keep_ms,
-                                                .waits_for_room = true};
+                                                .waits_for_space = true};
     for (unsigned i = 0; i < w->count; i++)
         world_boot(w, i);
     return world_lead(w);
@@ -176,7 +176,7 @@ static void the_leader_lifts_an_alarm_that_names_no_member(void **ctx)
     world_end(&w);
 }
 
-static void at_the_quota_writes_wait_for_room_before_the_alarm(void **ctx)
+static void at_the_quota_writes_wait_for_space_before_the_alarm(void **ctx)
 {
     struct world w;
     struct node *leader = begin(&w, 3, SECOND_MS);
@@ -236,7 +236,7 @@ int main(void)
         cmocka_unit_test(the_leader_lifts_the_alarm_of_a_removed_member),
         cmocka_unit_test(without_relief_a_manual_alarm_outlasts_its_member),
         cmocka_unit_test(the_leader_lifts_an_alarm_that_names_no_member),
-        cmocka_unit_test(at_the_quota_writes_wait_for_room_before_the_alarm),
+        cmocka_unit_test(at_the_quota_writes_wait_for_space_before_the_alarm),
         cmocka_unit_test(a_hung_store_raises_no_alarm_for_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

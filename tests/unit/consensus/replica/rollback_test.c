@@ -108,7 +108,7 @@ static void an_heir_that_has_heard_no_heartbeat_takes_over(void **ctx)
 }
 
 /* Until the next regular probe, a member of another history could win an election. */
-static void a_new_history_is_told_within_a_tick(void **ctx)
+static void a_new_history_is_reported_within_a_tick(void **ctx)
 {
     struct world w;
     world_begin(&w, 3, 1);
@@ -130,7 +130,7 @@ int main(void)
         cmocka_unit_test(a_leader_that_reuses_an_index_confirms_no_more_reads),
         cmocka_unit_test(a_member_that_has_heard_the_other_side_serves_its_copy),
         cmocka_unit_test(an_heir_that_has_heard_no_heartbeat_takes_over),
-        cmocka_unit_test(a_new_history_is_told_within_a_tick),
+        cmocka_unit_test(a_new_history_is_reported_within_a_tick),
         cmocka_unit_test(a_forgotten_term_commits_no_old_entry)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

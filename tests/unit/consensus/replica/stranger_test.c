@@ -1,4 +1,4 @@
-/* What a lone member does when members of a cluster with its IDs call (judge_stranger in
+/* What a lone member does when members of a cluster with its IDs call (check_stranger in
  * replica/own_history.c), in all small stories. Real replicas play each story, so the test knows
  * what the member has to guess: whether it has lost that cluster, or is the original of a clone.
  *
@@ -116,42 +116,42 @@ static void play_steps(struct play *p, const char *steps)
 }
 
 /* The members of the cluster hold what its first member holds. */
-static void grow_cluster(const struct story *s, struct history ret_told[CALLERS])
+static void grow_cluster(const struct story *s, struct history ret_reported[CALLERS])
 {
     struct play p;
     begin(&p, s->origin, 1);
     play_steps(&p, s->past);
-    ret_told[JOINS] = (struct history){.has_leader = true};
+    ret_reported[JOINS] = (struct history){.has_leader = true};
     for (size_t i = 0; i < p.node->disk.entry_count; i++) {
         const struct raft_entry *entry = &p.node->disk.entries[i];
-        (void)history_note_entry(&ret_told[JOINS], entry->index, entry->term, entry->data);
+        (void)history_note_entry(&ret_reported[JOINS], entry->index, entry->term, entry->data);
         if (entry->index == 2)
-            ret_told[BEGINS] = ret_told[JOINS];
+            ret_reported[BEGINS] = ret_reported[JOINS];
     }
-    ret_told[JOINS].id = replica_history(p.node->replica)->id;
+    ret_reported[JOINS].id = replica_history(p.node->replica)->id;
     p.world.now_ms += 500000;
     play_steps(&p, s->cluster_restarts ? "r" : "");
     for (unsigned i = 0; i < 12; i++) /* more entries than the member can have since */
         (void)node_put(p.node, "key", "of the cluster");
     pass_seconds(&p, 2);
-    ret_told[WORKS] = ret_told[LEADERLESS] = *replica_history(p.node->replica);
-    assert_true(ret_told[WORKS].has_leader && ret_told[WORKS].id);
-    ret_told[LEADERLESS].has_leader = false;
+    ret_reported[WORKS] = ret_reported[LEADERLESS] = *replica_history(p.node->replica);
+    assert_true(ret_reported[WORKS].has_leader && ret_reported[WORKS].id);
+    ret_reported[LEADERLESS].has_leader = false;
     world_end(&p.world);
 }
 
-static enum outcome call(struct play *p, const struct history told[CALLERS], enum caller caller,
+static enum outcome call(struct play *p, const struct history reported[CALLERS], enum caller caller,
                          uint64_t id)
 {
     struct replica *replica = p->node->replica;
     const struct raft_message heartbeat = {
-        .type = RAFT_MSG_HEARTBEAT, .from = id, .to = p->node->id, .term = told[WORKS].term};
+        .type = RAFT_MSG_HEARTBEAT, .from = id, .to = p->node->id, .term = reported[WORKS].term};
     enum replica_verdict verdict = caller == LEADS
                                        ? replica_step(replica, &heartbeat, p->world.now_ms)
-                                       : replica_peer_history(replica, id, &told[caller]);
+                                       : replica_peer_history(replica, id, &reported[caller]);
     if (verdict == VERDICT_LOST_CLUSTER || verdict == VERDICT_FORMER_LEADER)
         return verdict == VERDICT_LOST_CLUSTER ? MARKED_AS_LOST : EXITS;
-    /* A member that is no founder may have had such a peer, and judges only a leader here. */
+    /* A member that is no founder may have had such a peer, and checks only a leader here. */
     if (caller == LEADS || (p->node->began_empty && !p->node->history.is_forced)) {
         assert_int_equal(verdict, VERDICT_OTHER_HISTORY);
         assert_true(replica_sees_split_brain(replica));
@@ -166,7 +166,7 @@ struct result {
     bool has_data, is_young;
 };
 
-static struct result play(const struct story *s, const struct history told[CALLERS])
+static struct result play(const struct story *s, const struct history reported[CALLERS])
 {
     struct play p;
     begin(&p, s->origin, s->fate == EMPTIED ? 2 : 1);
@@ -174,11 +174,11 @@ static struct result play(const struct story *s, const struct history told[CALLE
     play_steps(&p, s->fate == REVERTED ? "r" : "");
     play_steps(&p, s->since);
     struct result r = {.has_data = p.writes > 0, .is_young = p.is_young};
-    r.after_one = r.after_two = call(&p, told, s->callers[0], FIRST_CALLER);
+    r.after_one = r.after_two = call(&p, reported, s->callers[0], FIRST_CALLER);
     if (r.after_one < EXITS) {
         pass_seconds(&p, s->second == OTHER_MUCH_LATER ? 20 : 1);
-        r.after_two =
-            call(&p, told, s->callers[1], s->second == SAME_CALLER ? FIRST_CALLER : OTHER_CALLER);
+        r.after_two = call(&p, reported, s->callers[1],
+                           s->second == SAME_CALLER ? FIRST_CALLER : OTHER_CALLER);
     }
     if (r.after_two < EXITS)
         assert_int_equal(takes_write(&p), r.after_two == SERVES);
@@ -265,7 +265,7 @@ static const char *neglect(const struct story *s, struct result r)
 
 static unsigned outcomes[MARKED_AS_LOST + 1];
 
-static void try_all_calls(struct story s, const struct history told[CALLERS])
+static void try_all_calls(struct story s, const struct history reported[CALLERS])
 {
     for (unsigned n = 0; n < CALLERS * CALLERS * SECOND_CALLS; n++) {
         s.callers[0] = n % CALLERS;
@@ -273,7 +273,7 @@ static void try_all_calls(struct story s, const struct history told[CALLERS])
         s.second = n / CALLERS / CALLERS;
         if (s.second != OTHER_AT_ONCE && s.callers[0] != s.callers[1])
             continue;
-        const struct result r = play(&s, told);
+        const struct result r = play(&s, reported);
         const char *broken = harm(&s, r) ?: neglect(&s, r);
         outcomes[r.after_two]++;
         if (broken)
@@ -287,12 +287,12 @@ static void try_all_calls(struct story s, const struct history told[CALLERS])
 
 static void try_all_lives(struct story s)
 {
-    struct history told[CALLERS];
-    grow_cluster(&s, told);
+    struct history reported[CALLERS];
+    grow_cluster(&s, reported);
     for (s.fate = 0; s.fate < (s.origin == FOUNDED ? FATES : RUNS_ON + 1); s.fate++) {
         for (size_t i = 0; i < COUNT(sinces); i++) {
             s.since = sinces[i];
-            try_all_calls(s, told);
+            try_all_calls(s, reported);
         }
     }
 }

@@ -233,7 +233,7 @@ err world_try(struct world *w, unsigned at)
         return e;
     }
     n->running = true;
-    n->stopped = n->disk_full_told = false;
+    n->stopped = n->disk_full_reported = false;
     n->written_seq = n->synced_seq = d->record_count;
     n->synced_index = d->frame.index;
     node_take_members(n);
@@ -380,7 +380,7 @@ static void world_send(struct world *w, struct node *from, const struct raft_mes
     struct node *to = node_of(w, m->to);
     /* Whether a state arrives is told later: the sender must not hear of it within its pass. */
     bool lost = from->cut || (to && to->cut) || prng_below(&w->prng, 100) < w->loss_percent;
-    lost |= to && !node_knows(from, to->id); /* nobody connects to who it was not told of */
+    lost |= to && !node_knows(from, to->id); /* nobody connects to who it was not notified of */
     lost |= to && w->links[from->at][to->at].cut;
     if (!to || (lost && !state))
         return;

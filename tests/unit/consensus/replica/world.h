@@ -62,7 +62,7 @@ struct node {
     bool hold_log;   /* its disk does not complete */
     bool hold_store; /* likewise */
     bool disk_full;  /* as its store says */
-    bool disk_full_told;
+    bool disk_full_reported;
     uint64_t sync_ms; /* if not 0: each sync of its log takes so long, and covers all that waited */
     int64_t more_in_use_bytes; /* what its store claims beyond the usual */
     bool frozen;               /* gets no time (SIGSTOP) */
@@ -159,7 +159,7 @@ struct world {
     bool lease_checkpoints;
     struct replica_compaction compaction;
     size_t tail_max_bytes; /* 0: the usual */
-    err promoted;          /* what came of the last promotion that a leader judged */
+    err promoted;          /* what came of the last promotion that a leader checked */
     unsigned promoted_count;
     struct answer *answers;
     size_t answer_count;

@@ -20,7 +20,7 @@ static uint64_t propose(struct node *n, const Etcdserverpb__InternalRaftRequest 
     struct replica_proposal p = {.token = token_make(0, ++w->next_slot, 1),
                                  .request_id = header.id,
                                  .deadline_ms = deadline_ms,
-                                 .needs_room = r.put != NULL,
+                                 .needs_space = r.put != NULL,
                                  .until_swept = until_swept};
     n->last_proposal = (struct replica_withdrawal){p.token, p.request_id};
     p.blob = raft_blob_copy(wire_encode_arena(&r.base, &arena), &p.data);

@@ -100,14 +100,14 @@ void disk_staged_settle(struct disk *d)
     free(staged);
 }
 
-err disk_log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+err disk_log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t capacity,
                      struct raft_entry *ret_entries, size_t *ret_count)
 {
     struct disk *d = &((struct node *)ctx)->disk;
     uint64_t bytes = 0;
     size_t n = 0;
     assert_true(lo > d->released && hi <= d->entry_count + 1);
-    for (uint64_t i = lo; i < hi && n < room; i++) {
+    for (uint64_t i = lo; i < hi && n < capacity; i++) {
         bytes += raft_entry_bytes(&d->entries[i - 1]);
         if (n && bytes > max_bytes)
             break;
@@ -234,8 +234,8 @@ void node_complete(struct node *n)
         n->synced_seq = n->disk.frame.seq;
         n->synced_index = n->disk.frame.index;
     }
-    if (flushes || syncs || n->disk_full != n->disk_full_told) {
-        n->disk_full_told = n->disk_full;
+    if (flushes || syncs || n->disk_full != n->disk_full_reported) {
+        n->disk_full_reported = n->disk_full;
         struct replica_flushed flushed = {
             .written_seq = n->written_seq,
             .written_index = n->disk.frame.index,

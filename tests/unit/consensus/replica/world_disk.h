@@ -8,7 +8,7 @@ void disk_flush(struct disk *d, const struct tail *tail, const struct replica_fl
 void world_disk_free(struct disk *d);
 void disk_staged_drop(struct disk *d);
 void disk_staged_settle(struct disk *d);
-err disk_log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t room,
+err disk_log_entries(void *ctx, uint64_t lo, uint64_t hi, uint64_t max_bytes, size_t capacity,
                      struct raft_entry *ret_entries, size_t *ret_count);
 err disk_log_term(void *ctx, uint64_t index, uint64_t *ret_term);
 uint64_t disk_log_first(void *ctx);

@@ -103,7 +103,7 @@ static void an_old_spare_is_zeroed_before_it_is_used(void **state)
         (void)snprintf(path, sizeof(path), "%s/%.40s", f->dir, file->d_name);
         struct stat st;
         assert_int_equal(stat(path, &st), 0);
-        assert_int_equal(st.st_size, 69632); /* room for a segment and its last batch */
+        assert_int_equal(st.st_size, 69632); /* space for a segment and its last batch */
         assert_zeros_behind(path, 64 * 1024);
     }
     closedir(dir);

@@ -41,7 +41,7 @@ static err faulty_sync_data(void *ctx, int file)
 static err faulty_allocate(void *ctx, int file, unsigned flags, uint64_t offset, uint64_t len)
 {
     pthread_mutex_lock(&faults.lock);
-    bool fail = faults.no_room;
+    bool fail = faults.no_space;
     pthread_mutex_unlock(&faults.lock);
     return fail ? ERR_DISK_FULL : io_fs_real.allocate(ctx, file, flags, offset, len);
 }
@@ -121,7 +121,7 @@ int setup(void **state)
     (void)snprintf(f->root, sizeof(f->root), "/tmp/coracle-log-XXXXXX");
     assert_non_null(mkdtemp(f->root));
     (void)snprintf(f->dir, sizeof(f->dir), "%s/wal", f->root);
-    faults.hold_sync = faults.fail_sync = faults.no_room = faults.copies = false;
+    faults.hold_sync = faults.fail_sync = faults.no_space = faults.copies = false;
     faults.writes = faults.syncs = faults.removals = 0;
     faults.interleave = faults.cuts = false;
     f->commit_end = UINT64_MAX;
@@ -218,8 +218,8 @@ void completions_take(struct fixture *f)
             wal_log_batch_free(batch);
         } else if (reply->kind == WAL_LOG_FULL) {
             f->full_replies++;
-        } else if (reply->kind == WAL_LOG_ROOM) {
-            f->room_replies++;
+        } else if (reply->kind == WAL_LOG_SPACE) {
+            f->space_replies++;
         }
     }
 }

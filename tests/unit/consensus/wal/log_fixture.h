@@ -24,8 +24,8 @@ struct faults {
     bool hold_sync;  /* sync_data waits while this is set */
     bool sync_waits; /* one does */
     bool fail_sync;  /* ERR_IO */
-    bool no_room;    /* allocate fails */
-    bool copies;     /* each write needs new room, and there is none: half of it is written */
+    bool no_space;   /* allocate fails */
+    bool copies;     /* each write needs new space, and there is none: half of it is written */
     unsigned writes, syncs;
     /* A cut and a release are interleaved: the release's first removal waits for the cut to write
      * the new segment's head, and that waits for the release's next step. */
@@ -47,7 +47,7 @@ struct fixture {
     uint64_t commit_end; /* entries from here on commit nothing */
     uint64_t next_batch;
     uint64_t done_batch;
-    unsigned full_replies, room_replies;
+    unsigned full_replies, space_replies;
 };
 
 extern struct faults faults;

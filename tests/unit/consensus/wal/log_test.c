@@ -244,29 +244,29 @@ static void a_failed_sync_ends_the_process(void **state)
     completions_take(f);
 }
 
-static void a_full_disk_is_said_and_batches_wait_for_room(void **state)
+static void a_full_disk_is_said_and_batches_wait_for_space(void **state)
 {
     struct fixture *f = *state;
     log_open(f);
-    faults_set(&faults.no_room, true);
+    faults_set(&faults.no_space, true);
     uint64_t index = 0;
     while (f->done_batch == index && index < 200) {
         submit_entry(f, ++index, 1, 1000);
         steps_run(f);
     }
-    assert_true(index > 50 && index < 80); /* the open segment's room was used up */
+    assert_true(index > 50 && index < 80); /* the open segment's space was used up */
     assert_int_equal(f->full_replies, 1);
     assert_true(wal_log_is_full(f->log));
-    faults_set(&faults.no_room, false);
+    faults_set(&faults.no_space, false);
     steps_run(f);
     assert_int_equal(f->done_batch, index);
     assert_false(wal_log_is_full(f->log));
-    assert_int_equal(f->room_replies, 1);
+    assert_int_equal(f->space_replies, 1);
     assert_entry_reads(f, index, 1, 1000);
 }
 
-/* As btrfs does it: the segment's room is allocated, and a write into it fails all the same. */
-static void a_write_in_place_waits_for_room_too(void **state)
+/* As btrfs does it: the segment's space is allocated, and a write into it fails all the same. */
+static void a_write_in_place_waits_for_space_too(void **state)
 {
     struct fixture *f = *state;
     log_open(f);
@@ -293,8 +293,8 @@ static void a_write_in_place_waits_for_room_too(void **state)
         assert_entry_reads(f, index, 1, 5000);
 }
 
-/* A full member gets no entries, so no later batch would find the room. */
-static void an_idle_log_finds_room_after_its_mark_failed(void **state)
+/* A full member gets no entries, so no later batch would find the space. */
+static void an_idle_log_finds_space_after_its_mark_failed(void **state)
 {
     struct fixture *f = *state;
     log_open(f);
@@ -405,7 +405,7 @@ static void a_late_commit_is_lost_by_a_crash_alone(void **state)
     assert_int_equal(f->recovery.state.commit, 1);
 }
 
-static void many_entries_are_bounded_by_bytes_and_room(void **state)
+static void many_entries_are_bounded_by_bytes_and_space(void **state)
 {
     struct fixture *f = *state;
     log_open(f);
@@ -439,13 +439,13 @@ int main(void)
         T(damage_before_a_mark_is_refused_by_file_offset_and_index),
         T(rot_under_an_old_entry_is_seen_when_it_is_read),
         T(a_failed_sync_ends_the_process),
-        T(a_full_disk_is_said_and_batches_wait_for_room),
-        T(a_write_in_place_waits_for_room_too),
-        T(an_idle_log_finds_room_after_its_mark_failed),
+        T(a_full_disk_is_said_and_batches_wait_for_space),
+        T(a_write_in_place_waits_for_space_too),
+        T(an_idle_log_finds_space_after_its_mark_failed),
         T(an_installed_snapshot_replaces_the_log),
         T(a_commit_alone_waits_for_the_next_batch),
         T(a_late_commit_is_lost_by_a_crash_alone),
-        T(many_entries_are_bounded_by_bytes_and_room),
+        T(many_entries_are_bounded_by_bytes_and_space),
 #undef T
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

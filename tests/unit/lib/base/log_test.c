@@ -173,8 +173,8 @@ static unsigned long dropped_in(const char *text)
     return n;
 }
 
-/* A pipe that nobody reads: the lines go on at full speed, what finds no room is counted, the
- * count is told when the reader is back. */
+/* A pipe that nobody reads: the lines go on at full speed, what finds no space is counted, the
+ * count is reported when the reader is back. */
 static void a_blocked_reader_blocks_nobody(void **state)
 {
     int fds[2];
@@ -190,15 +190,15 @@ static void a_blocked_reader_blocks_nobody(void **state)
     }
     /* All came back although the pipe was full after some sixty; now it is read again. */
     size_t len = 0;
-    size_t room = 4 << 20;
-    char *text = calloc(1, room);
+    size_t capacity = 4 << 20;
+    char *text = calloc(1, capacity);
     assert_non_null(text);
     uint64_t deadline_ms = clock_mono_ms() + DEADLINE_MS;
     while (count_of(text, "\"msg\":\"message ") + dropped_in(text) < LINES) {
         assert_true(clock_mono_ms() < deadline_ms);
         struct pollfd pollfd = {.fd = fds[0], .events = POLLIN};
         assert_true(poll(&pollfd, 1, DEADLINE_MS) == 1);
-        ssize_t n = read(fds[0], text + len, room - 1 - len);
+        ssize_t n = read(fds[0], text + len, capacity - 1 - len);
         assert_true(n > 0);
         len += (size_t)n;
     }

@@ -43,7 +43,7 @@ static void the_cache_equals_its_model(void **state)
     for (unsigned step = 0; step < 20000; step++) {
         unsigned user = (unsigned)prng_below(&prng, USERS);
         struct login_digest digest = {{(uint8_t)user, (uint8_t)(user >> 8)}};
-        now_ms += prng_below(&prng, step / 5000 % 2 ? 1000 : 10); /* time or room runs out */
+        now_ms += prng_below(&prng, step / 5000 % 2 ? 1000 : 10); /* time or space runs out */
         bool is_kept =
             now_ms < model[user].end_ms && added - model[user].number < LOGIN_CACHE_ENTRIES;
         assert_int_equal(login_cache_has(cache, &digest, now_ms), is_kept);

@@ -1,4 +1,4 @@
-/* What the disk is asked for while much is written or much room is given back. */
+/* What the disk is asked for while much is written or much space is given back. */
 #include "io/bulk.h"
 #include "io/read_only.h"
 
@@ -13,7 +13,7 @@
 #define assert_ok(e) assert_string_equal(err_ok(e) ? "OK" : err_name(e), "OK")
 
 #define PIECE IO_BULK_PIECE_BYTES
-#define ROOM  IO_BULK_ROOM_BYTES
+#define SPACE IO_BULK_SPACE_BYTES
 
 static char root[64];
 static int dir;
@@ -49,7 +49,7 @@ static void cut_count(uint64_t bytes)
 {
     assert_int_equal(unsynced_cuts, 0); /* a cut is on the disk before the next one */
     cuts++;
-    now_ns += sync_ns + bytes / ROOM * mib_ns;
+    now_ns += sync_ns + bytes / SPACE * mib_ns;
     unsynced_cuts++;
     if (bytes > largest_cut)
         largest_cut = bytes;
@@ -159,7 +159,7 @@ static err range_loses_one(void *ctx, int file, unsigned flags, uint64_t offset,
     return io_fs_real.range(ctx, file, flags, offset, len);
 }
 
-static void a_lost_piece_is_told(void **state)
+static void a_lost_piece_is_reported(void **state)
 {
     uint8_t *bytes = calloc(1, PIECE);
     assert_non_null(bytes);
@@ -179,17 +179,17 @@ static void a_lost_piece_is_told(void **state)
     io_close(&fs, bulk.file);
 }
 
-static void the_room_of_an_unlinked_file_goes_in_pieces(void **state)
+static void the_space_of_an_unlinked_file_goes_in_pieces(void **state)
 {
     int file = file_make("a"), keep = dup(file);
-    assert_ok(io_truncate(&io_fs_real, file, 10 * ROOM + 5));
+    assert_ok(io_truncate(&io_fs_real, file, 10 * SPACE + 5));
     assert_ok(io_unlink(&fs, dir, "a"));
     io_bulk_give_back(&fs, file);
     struct io_stat stat;
     assert_ok(io_stat(&fs, keep, &stat));
     assert_int_equal(stat.size_bytes, 5); /* closing does the rest */
     assert_int_equal(cuts, 10);
-    assert_int_equal(largest_cut, ROOM);
+    assert_int_equal(largest_cut, SPACE);
     assert_int_equal(unsynced_cuts, 0);
     io_close(&fs, keep);
 }
@@ -199,12 +199,12 @@ static void a_file_that_a_tool_reads_stays_whole(void **state)
     const struct io_fs tool = io_fs_read_only();
     int file = file_make("a.seg"), reader;
     struct io_stat stat;
-    assert_ok(io_truncate(&io_fs_real, file, 3 * ROOM));
+    assert_ok(io_truncate(&io_fs_real, file, 3 * SPACE));
     assert_ok(io_open(&tool, dir, "a.seg", IO_READ, 0, &reader));
     assert_ok(io_unlink(&fs, dir, "a.seg"));
     io_bulk_give_back(&fs, file);
     assert_ok(io_stat(&tool, reader, &stat));
-    assert_int_equal(stat.size_bytes, 3 * ROOM);
+    assert_int_equal(stat.size_bytes, 3 * SPACE);
     io_close(&tool, reader);
 }
 
@@ -214,7 +214,7 @@ static void give_back_a_gib(uint64_t a_sync_ns, uint64_t a_mib_ns)
     sync_ns = a_sync_ns;
     mib_ns = a_mib_ns;
     fs.clock_ns = clock_of_disk;
-    assert_ok(io_truncate(&io_fs_real, file, 1024 * ROOM));
+    assert_ok(io_truncate(&io_fs_real, file, 1024 * SPACE));
     assert_ok(io_unlink(&fs, dir, "a"));
     io_bulk_give_back(&fs, file);
 }
@@ -228,7 +228,7 @@ static void slow_syncs_are_few(void **state)
 static void slow_discards_stay_small(void **state)
 {
     give_back_a_gib(200000, 300000);
-    assert_in_range(largest_cut, ROOM, 2 * ROOM);
+    assert_in_range(largest_cut, SPACE, 2 * SPACE);
 }
 
 static void pieces_that_have_outgrown_the_files_shrink_again(void **state)
@@ -240,13 +240,13 @@ static void pieces_that_have_outgrown_the_files_shrink_again(void **state)
         int file = file_make("a");
         mib_ns = i < 5 ? 0 : 300000;
         largest_cut = 0;
-        assert_ok(io_truncate(&io_fs_real, file, 4 * ROOM));
+        assert_ok(io_truncate(&io_fs_real, file, 4 * SPACE));
         assert_ok(io_unlink(&fs, dir, "a"));
         while (io_bulk_give_back_some(&fs, &freeing, file))
             ;
         io_close(&fs, file);
     }
-    assert_in_range(largest_cut, ROOM, 2 * ROOM);
+    assert_in_range(largest_cut, SPACE, 2 * SPACE);
 }
 
 static uint64_t marked_to;
@@ -269,7 +269,7 @@ static void zeros_are_marked_in_pieces(void **state)
     mib_ns = 300000;
     assert_ok(io_bulk_mark_zeros(&fs, file, 16000000));
     assert_int_equal(marked_to, 16000000);
-    assert_in_range(largest_cut, ROOM, 2 * ROOM);
+    assert_in_range(largest_cut, SPACE, 2 * SPACE);
     assert_int_equal(unsynced_cuts, 0);
     io_close(&fs, file);
 }
@@ -277,14 +277,14 @@ static void zeros_are_marked_in_pieces(void **state)
 static void a_file_with_another_name_stays_whole(void **state)
 {
     int file = file_make("a");
-    assert_ok(io_truncate(&io_fs_real, file, 3 * ROOM));
+    assert_ok(io_truncate(&io_fs_real, file, 3 * SPACE));
     assert_int_equal(linkat(dir, "a", dir, "b", 0), 0);
     assert_ok(io_unlink(&fs, dir, "a"));
     io_bulk_give_back(&fs, file);
     file = file_make("b");
     struct io_stat stat;
     assert_ok(io_stat(&fs, file, &stat));
-    assert_int_equal(stat.size_bytes, 3 * ROOM);
+    assert_int_equal(stat.size_bytes, 3 * SPACE);
     assert_int_equal(cuts, 0);
     io_close(&fs, file);
 }
@@ -295,8 +295,8 @@ int main(void)
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
         T(little_is_in_flight_however_it_comes),
         T(extra_pieces_are_in_flight_only_while_asked_for),
-        T(a_lost_piece_is_told),
-        T(the_room_of_an_unlinked_file_goes_in_pieces),
+        T(a_lost_piece_is_reported),
+        T(the_space_of_an_unlinked_file_goes_in_pieces),
         T(a_file_that_a_tool_reads_stays_whole),
         T(slow_syncs_are_few),
         T(slow_discards_stay_small),

@@ -180,28 +180,28 @@ static void a_lock_excludes_until_it_is_closed(void **state)
     io_close(fs, second);
 }
 
-static void room_is_given_and_taken_back(void **state)
+static void space_is_given_and_taken_back(void **state)
 {
     struct fixture *f = *state;
     struct io_stat stat;
-    uint64_t room = 0;
+    uint64_t space = 0;
     int file = file_make(f, "room");
     assert_ok(io_allocate(fs, file, IO_ALLOCATE_GROW, 0, 1 << 20));
     assert_ok(io_stat(fs, file, &stat));
     assert_int_equal(stat.size_bytes, 1 << 20);
-    assert_true(stat.room_bytes >= 1 << 20);
+    assert_true(stat.space_bytes >= 1 << 20);
     assert_false(stat.is_directory);
     assert_ok(io_allocate(fs, file, IO_ALLOCATE_PUNCH, 0, 1 << 20));
     assert_ok(io_stat(fs, file, &stat));
-    assert_true(stat.room_bytes < 1 << 20);
+    assert_true(stat.space_bytes < 1 << 20);
     assert_int_equal(stat.size_bytes, 1 << 20);
     assert_ok(io_truncate(fs, file, 10));
     assert_ok(io_stat(fs, file, &stat));
     assert_int_equal(stat.size_bytes, 10);
     assert_ok(io_write_bytes(fs, file, BYTES_LIT("x"), 0));
     assert_ok(io_range(fs, file, IO_RANGE_START | IO_RANGE_WAIT | IO_RANGE_DROP, 0, 10));
-    assert_ok(io_free_room(fs, file, &room));
-    assert_true(room > 0);
+    assert_ok(io_free_space(fs, file, &space));
+    assert_true(space > 0);
     io_close(fs, file);
 }
 
@@ -254,7 +254,7 @@ int main(void)
         T(a_fifo_is_no_file_and_holds_up_nobody),
         T(what_a_mapping_has_lost_reads_as_zeros),
         T(a_lock_excludes_until_it_is_closed),
-        T(room_is_given_and_taken_back),
+        T(space_is_given_and_taken_back),
         T(a_full_device_is_a_full_disk),
         T(markers_are_durable_on_return),
 #undef T

@@ -168,7 +168,7 @@ static void memory_that_cannot_be_read_is_not_short(void **root)
 }
 
 /* As some filesystems in user space do, /proc reports no blocks at all. */
-static void a_disk_that_tells_no_size_is_not_full(void **root)
+static void a_disk_that_reports_no_size_is_not_full(void **root)
 {
     struct io_disk disk;
     assert_true(err_ok(io_disk_of_path("/proc", &disk)));
@@ -200,7 +200,7 @@ int main(void)
         TREE_TEST(what_cannot_be_understood_sets_no_limit),
         cmocka_unit_test(affinity_limits_the_processors),
         cmocka_unit_test(memory_that_cannot_be_read_is_not_short),
-        cmocka_unit_test(a_disk_that_tells_no_size_is_not_full),
+        cmocka_unit_test(a_disk_that_reports_no_size_is_not_full),
         cmocka_unit_test(own_memory_counts_the_pages_that_were_touched),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

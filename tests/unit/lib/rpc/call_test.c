@@ -288,7 +288,7 @@ static void test_reservation(void **state)
     pair.refuse_reserve = true;
     uint8_t *big = calloc(1, 1000000);
     pair_call(&pair, "/test.Echo/Unary", bytes_of(big, 1000000), &reply);
-    /* The client's window is shut until room is granted; others go on meanwhile. */
+    /* The client's window is shut until space is granted; others go on meanwhile. */
     assert_false(reply.closed);
     assert_int_equal(pair.reserved, 1);
     assert_true(pair.carried_to_server < 80000);

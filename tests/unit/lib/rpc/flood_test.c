@@ -512,7 +512,7 @@ static void test_large_heads(void **state)
     assert_in_range(refused, 850, 950);
     assert_int_equal(pair.begun + refused, 2000);
     assert_true(memory_at_most < (64 << 20) + (8 << 20));
-    /* Who goes makes room. */
+    /* Who goes makes space. */
     raw_u32_frame(&raw, RST_STREAM, 1, 8);
     raw_u32_frame(&raw, RST_STREAM, 3, 8);
     raw_feed(&raw, &pair, true);

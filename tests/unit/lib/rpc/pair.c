@@ -18,7 +18,7 @@ uint8_t pattern_at(size_t i)
 static err pattern_produce(void *ctx, struct rpc_slice *slice)
 {
     struct pattern *self = ctx;
-    while (self->shown < self->len && rpc_slice_room(slice) > 0) {
+    while (self->shown < self->len && rpc_slice_capacity(slice) > 0) {
         if (self->shown >= self->break_at)
             return ERR_IO;
         size_t left_in_run = self->run - self->shown % self->run;

@@ -150,12 +150,12 @@ static size_t call_at_once(unsigned count, size_t len)
 static void test_many_at_once(void **state)
 {
     call_at_once(100, 1000000);
-    /* With little room, what is unfinished is held back by windows, and nothing is refused. */
+    /* With little space, what is unfinished is held back by windows, and nothing is refused. */
     limits.arriving_bytes_max = 16 << 20;
     again();
     assert_true(call_at_once(1000, 60000) < 16 << 20);
     assert_int_equal(rpc_pool_arriving_bytes(pair.server_pool), 0);
-    /* Wide again: no message needs to be granted room. */
+    /* Wide again: no message needs to be granted space. */
     unsigned reserved = pair.reserved;
     assert_true(reserved > 0);
     call_at_once(10, 60000);

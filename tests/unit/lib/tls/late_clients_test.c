@@ -59,7 +59,7 @@ static void a_wrong_clock_leaves_nothing(void **state)
     assert_int_equal(listed_at(&clients, 0), 0);
 }
 
-static void renewed_clients_make_room(void **state)
+static void renewed_clients_make_space(void **state)
 {
     struct tls_late_clients clients = {0};
     for (unsigned i = 0; i < 3 * TLS_LATE_CLIENTS_MAX; i++) {
@@ -78,6 +78,6 @@ int main(void)
                                        cmocka_unit_test(a_short_life_is_soon_forgotten),
                                        cmocka_unit_test(a_shared_subject_clears_with_time),
                                        cmocka_unit_test(a_wrong_clock_leaves_nothing),
-                                       cmocka_unit_test(renewed_clients_make_room)};
+                                       cmocka_unit_test(renewed_clients_make_space)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

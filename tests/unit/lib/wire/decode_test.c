@@ -390,10 +390,10 @@ static void test_cut(void **state)
 static struct bytes nested_txn(unsigned levels, struct buf *out)
 {
     enum { SUCCESS = 2, REQUEST_TXN = 4 };
-    size_t room = (size_t)levels * 8;
+    size_t capacity = (size_t)levels * 8;
     buf_clear(out);
-    assert_true(err_ok(buf_reserve(out, room)));
-    uint8_t *end = out->data + room;
+    assert_true(err_ok(buf_reserve(out, capacity)));
+    uint8_t *end = out->data + capacity;
     uint8_t *at = end;
     for (unsigned i = 1; i < levels; i++) {
         uint32_t number = i % 2 ? REQUEST_TXN : SUCCESS;

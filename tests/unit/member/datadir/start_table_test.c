@@ -22,7 +22,7 @@ static bool trusts_log(struct start_facts f)
            (f.marker != MARKER_LOST || HAS(FORCES));
 }
 
-static bool is_judged(struct start_facts f)
+static bool is_checked(struct start_facts f)
 {
     return f.log != PART_FOREIGN && f.store != PART_FOREIGN && f.log != PART_UNREADABLE &&
            f.store != PART_UNREADABLE && !HAS(ERROR_MAY_PASS);
@@ -30,7 +30,7 @@ static bool is_judged(struct start_facts f)
 
 static bool is_safe(struct start_facts f, enum start_action action)
 {
-    if (!is_judged(f))
+    if (!is_checked(f))
         return action == START_REFUSE || action == START_WAIT;
     bool keeps_id = trusts_log(f) && !HAS(OBJECTION);
     bool is_open = keeps_id && f.store == PART_INTACT && !HAS(RECEIVED) && !HAS(ETCD_IS_NEWER);
@@ -79,7 +79,7 @@ static bool is_safe(struct start_facts f, enum start_action action)
 static bool must_go_on(struct start_facts f)
 {
     bool may_fetch = f.peers == PEERS_KNOWN && !HAS(FORCES) && !HAS(REPAIRED_LATELY);
-    if (!is_judged(f) || HAS(OBJECTION))
+    if (!is_checked(f) || HAS(OBJECTION))
         return false;
     if (trusts_log(f))
         return f.store == PART_INTACT || HAS(RECEIVED) ||

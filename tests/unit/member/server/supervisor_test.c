@@ -140,7 +140,7 @@ static void test_a_start_that_works_is_extended(void **state)
 }
 
 /* The manager's queue is full: it hears of a ready member when it has read what was there. */
-static void test_ready_is_told_until_it_is_taken(void **state)
+static void test_ready_is_reported_until_it_is_taken(void **state)
 {
     struct manager at;
     set_up(&at);
@@ -164,7 +164,7 @@ static void test_ready_is_told_until_it_is_taken(void **state)
     tear_down(&at);
 }
 
-static void test_nobody_to_tell(void **state)
+static void test_nobody_to_report(void **state)
 {
     static const char *const bad[] = {"", "relative", "/", "@"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
@@ -184,8 +184,8 @@ int main(void)
         cmocka_unit_test(test_ready_though_alone),
         cmocka_unit_test(test_a_restart_waits_for_the_leader),
         cmocka_unit_test(test_a_start_that_works_is_extended),
-        cmocka_unit_test(test_ready_is_told_until_it_is_taken),
-        cmocka_unit_test(test_nobody_to_tell),
+        cmocka_unit_test(test_ready_is_reported_until_it_is_taken),
+        cmocka_unit_test(test_nobody_to_report),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -113,7 +113,7 @@ static void agrees_with_the_model(void **state)
 
 /* The front refuses by the shape before it decodes, so both must draw the line at the same place.
  */
-static void the_shape_tells_which_are_too_long(void **state)
+static void the_shape_reports_which_are_too_long(void **state)
 {
     prng_init(&prng, 2);
     arena_init(&arena, 1 << 16);
@@ -139,6 +139,6 @@ static void the_shape_tells_which_are_too_long(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(agrees_with_the_model),
-                                       cmocka_unit_test(the_shape_tells_which_are_too_long)};
+                                       cmocka_unit_test(the_shape_reports_which_are_too_long)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,7 +69,7 @@ static size_t bytes_of_class(unsigned class)
     return bytes;
 }
 
-static bool has_room(unsigned class)
+static bool has_space(unsigned class)
 {
     return bytes_of_class(class) <= bounds.loans.max_bytes / bounds.front_count / 4;
 }
@@ -108,7 +108,7 @@ static void ask(struct call *call, struct front_conn *conn, size_t bytes)
     assert_int_equal(window_loans_cover(&call->request, bytes), is_covered);
     if (!is_covered)
         return;
-    call->state = !first_queued(class_of(bytes)) && has_room(class_of(bytes)) ? ARRIVING : QUEUED;
+    call->state = !first_queued(class_of(bytes)) && has_space(class_of(bytes)) ? ARRIVING : QUEUED;
     call->may_send = window_loans_ask(&call->request, bytes);
     queued_count += call->state == QUEUED;
 }
@@ -136,7 +136,7 @@ static void pass(void)
     bool are_queued = false;
     for (unsigned class = 0; class < 4; class++) {
         struct call *call;
-        while ((call = first_queued(class)) && has_room(class)) {
+        while ((call = first_queued(class)) && has_space(class)) {
             call->state = ARRIVING;
             call->granted_ms = now_ms;
         }

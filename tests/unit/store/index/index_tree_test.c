@@ -67,7 +67,7 @@ static void model_fill(struct model *self, struct prng *prng, size_t count)
 static void assert_equal_roots(const struct model *model, const struct tree_node *root)
 {
     struct mvcc_cursor cursor;
-    uint8_t room[64];
+    uint8_t scratch[64];
     assert_true(tree_is_sound(root));
     mvcc_cursor_seek(&cursor, root, BYTES_NONE);
     for (size_t i = 0; i < model->count; i++) {
@@ -82,8 +82,8 @@ static void assert_equal_roots(const struct model *model, const struct tree_node
         assert_int_equal(mvcc_head_is_live(&head), key->live);
         assert_true(mvcc_cursor_valid(&cursor));
         assert_int_equal(mvcc_cursor_key_bytes(&cursor), key->len);
-        mvcc_cursor_key(&cursor, room);
-        assert_true(bytes_equal(bytes_of(room, key->len), key_bytes(key)));
+        mvcc_cursor_key(&cursor, scratch);
+        assert_true(bytes_equal(bytes_of(scratch, key->len), key_bytes(key)));
         mvcc_cursor_next(&cursor);
     }
     assert_false(mvcc_cursor_valid(&cursor));

@@ -217,7 +217,7 @@ static void reopen(struct history *self)
     mvcc_hash_base_done(&self->base); /* a process ends with what it holds */
 }
 
-static void do_txn_if_room(struct history *self)
+static void do_txn_if_space(struct history *self)
 {
     if (self->model->count + 1000 < MODEL_CHANGES) /* a cold hash has thousands of slices */
         do_txn(self);
@@ -228,7 +228,7 @@ static const struct mvcc_view *slice_view(struct history *self, bool go_on)
 {
     const struct mvcc_view *view = mvcc_store_view(self->rig.store);
     if (go_on && below(self, 8) == 0)
-        do_txn_if_room(self);
+        do_txn_if_space(self);
     return view;
 }
 
@@ -268,7 +268,7 @@ static void do_something(struct history *self)
             do_checkpoint(self);
         break;
     default:
-        do_txn_if_room(self);
+        do_txn_if_space(self);
         break;
     }
     rig_publish(rig);

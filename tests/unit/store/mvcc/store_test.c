@@ -388,8 +388,8 @@ static void leases_come_and_go(struct rig *rig)
 }
 
 /* Leases come and go, no key changes: no new revision, so no client can ask for a compaction, and
- * the room comes back all the same. */
-static void test_buckets_give_back_their_room_without_a_revision(void **state)
+ * the space comes back all the same. */
+static void test_buckets_give_back_their_space_without_a_revision(void **state)
 {
     struct rig rig;
     rig_init(&rig, 65536);
@@ -550,7 +550,7 @@ static void test_compaction_goes_on_after_a_restart(void **state)
 }
 
 /* Cleaning drops deletions that two checkpoints know of. Should both be lost, what such a deletion
- * has superseded is told by its mark alone. */
+ * has superseded is reported by its mark alone. */
 static void test_a_start_without_checkpoint_goes_by_the_marks(void **state)
 {
     struct rig rig;
@@ -672,11 +672,11 @@ static void test_values_that_begin_alike_are_sorted_in_slices(void **state)
     rig_done(&rig);
 }
 
-static void sorted_begin(struct rig *rig, struct mvcc_range *range, struct mvcc_range_room *room)
+static void sorted_begin(struct rig *rig, struct mvcc_range *range, struct mvcc_sort_budget *budget)
 {
     struct mvcc_range_options options = {.span = mvcc_span_of(BYTES_LIT("k"), BYTES_LIT("l")),
                                          .target = MVCC_TARGET_MOD,
-                                         .room = room};
+                                         .space = budget};
     mvcc_range_init(range, &options, mvcc_store_view(rig->store)->seq);
 }
 
@@ -691,9 +691,9 @@ static bool sorted_run(struct rig *rig, struct mvcc_range *range, unsigned slice
     return step == MVCC_RANGE_ITEM;
 }
 
-/* What walks collect to sort it is bounded over all of them. Those that find no room wait; one
+/* What walks collect to sort it is bounded over all of them. Those that find no space wait; one
  * always goes on, so none has to be given up. */
-static void test_sorted_ranges_share_their_room(void **state)
+static void test_sorted_ranges_share_their_space(void **state)
 {
     struct rig rig;
     rig_init(&rig, 65536);
@@ -703,11 +703,11 @@ static void test_sorted_ranges_share_their_room(void **state)
         rig_put(&rig, key, "v");
     }
     rig_publish(&rig);
-    struct mvcc_range_room room;
-    mvcc_range_room_init(&room, 10000);
+    struct mvcc_sort_budget budget;
+    mvcc_sort_budget_init(&budget, 10000);
     struct mvcc_range one, two;
-    sorted_begin(&rig, &one, &room);
-    sorted_begin(&rig, &two, &room);
+    sorted_begin(&rig, &one, &budget);
+    sorted_begin(&rig, &two, &budget);
     for (unsigned i = 0; i < 15; i++) { /* both have begun, neither fits */
         assert_false(sorted_run(&rig, &one, 1));
         assert_false(sorted_run(&rig, &two, 1));
@@ -719,7 +719,7 @@ static void test_sorted_ranges_share_their_room(void **state)
     mvcc_range_done(first);
     assert_true(sorted_run(&rig, second, 1000));
     mvcc_range_done(second);
-    assert_int_equal(room.small.used_bytes + room.large.used_bytes, 0);
+    assert_int_equal(budget.small.used_bytes + budget.large.used_bytes, 0);
     rig_done(&rig);
 }
 
@@ -777,11 +777,11 @@ static void test_small_sorts_pass_large_ones(void **state)
         rig_put(&rig, key, "v");
     }
     rig_publish(&rig);
-    struct mvcc_range_room room;
-    mvcc_range_room_init(&room, 100000);
+    struct mvcc_sort_budget budget;
+    mvcc_sort_budget_init(&budget, 100000);
     struct mvcc_range large[LARGE], small;
     for (unsigned i = 0; i < LARGE; i++) {
-        sorted_begin(&rig, &large[i], &room);
+        sorted_begin(&rig, &large[i], &budget);
         assert_false(sorted_run(&rig, &large[i], 100) && i == LARGE - 1);
     }
     struct mvcc_range_options few_keys = large[0].options, limited = large[0].options;
@@ -811,12 +811,12 @@ int main(void)
         cmocka_unit_test(test_hash_pins_what_it_needs),
         cmocka_unit_test(test_hash_of_all_buckets),
         cmocka_unit_test(test_buckets),
-        cmocka_unit_test(test_buckets_give_back_their_room_without_a_revision),
+        cmocka_unit_test(test_buckets_give_back_their_space_without_a_revision),
         cmocka_unit_test(test_pins),
         cmocka_unit_test(test_pins_are_never_refused),
         cmocka_unit_test(test_values_that_begin_alike_are_sorted_in_slices),
         cmocka_unit_test(test_large_values_are_checked_in_pieces),
-        cmocka_unit_test(test_sorted_ranges_share_their_room),
+        cmocka_unit_test(test_sorted_ranges_share_their_space),
         cmocka_unit_test(test_before_the_first_change),
         cmocka_unit_test(test_compaction_goes_on_after_a_restart),
         cmocka_unit_test(test_a_start_without_checkpoint_goes_by_the_marks),

@@ -66,10 +66,10 @@ static void encodes_in_place(void **state)
     epoch_init(&epoch);
     struct tail *tail = tail_new(&epoch, 0, NULL);
     for (uint64_t seq = 1; seq <= 5000; seq++) {
-        uint8_t *room = tail_blob_reserve(tail, 100);
-        struct mvcc_record record = make(seq, room, 60 + seq % 40);
+        uint8_t *scratch = tail_blob_reserve(tail, 100);
+        struct mvcc_record record = make(seq, scratch, 60 + seq % 40);
         const struct mvcc_record *stored = tail_append(tail, &record);
-        assert_ptr_equal(stored->blob.data, room);
+        assert_ptr_equal(stored->blob.data, scratch);
     }
     for (uint64_t seq = 1; seq <= 5000; seq++)
         assert_found(tail, seq);

@@ -434,7 +434,7 @@ static void test_united_roles_permit_the_same(void **unused)
     fixture_end(f);
 }
 
-static void test_a_reversed_range_is_judged_by_its_key(void **unused)
+static void test_a_reversed_range_is_checked_by_its_key(void **unused)
 {
     const struct auth_caller ann = {.name = BYTES_LIT("ann"), .revision = AUTH_REVISION_ANY};
     struct fixture f_, *f = &f_;
@@ -451,7 +451,7 @@ static void test_a_reversed_range_is_judged_by_its_key(void **unused)
 }
 
 /* Members of etcd propose whatever they are sent, so the front's check alone is not enough. */
-static void test_entries_are_judged_at_apply(void **unused)
+static void test_entries_are_checked_at_apply(void **unused)
 {
     struct fixture f_, *f = &f_;
     begin_with_ann(f);
@@ -540,8 +540,8 @@ int main(void)
         cmocka_unit_test(test_permissions),
         cmocka_unit_test(test_ranges_join_only_without_a_gap),
         cmocka_unit_test(test_united_roles_permit_the_same),
-        cmocka_unit_test(test_a_reversed_range_is_judged_by_its_key),
-        cmocka_unit_test(test_entries_are_judged_at_apply),
+        cmocka_unit_test(test_a_reversed_range_is_checked_by_its_key),
+        cmocka_unit_test(test_entries_are_checked_at_apply),
         cmocka_unit_test(test_an_author_reveals_missed_users),
         cmocka_unit_test(test_a_token_lives_from_its_last_use),
     };

@@ -71,7 +71,7 @@ static const char *keys_of(struct fixture *f, int64_t id)
     return text;
 }
 
-static void a_grant_is_judged_in_order(void **ctx)
+static void a_grant_is_checked_in_order(void **ctx)
 {
     const struct {
         int64_t id, ttl;
@@ -336,7 +336,7 @@ static void a_mass_deletion_detaches_its_keys(void **ctx)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_grant_is_judged_in_order),
+        cmocka_unit_test(a_grant_is_checked_in_order),
         cmocka_unit_test(a_mass_deletion_detaches_its_keys),
         cmocka_unit_test(a_grant_is_stored_as_etcd_stores_it),
         cmocka_unit_test(a_put_needs_its_lease),

@@ -77,7 +77,7 @@ static void bad_initial_clusters_are_refused(void **ctx)
     }
 }
 
-static void changes_are_judged_in_etcds_order(void **ctx)
+static void changes_are_checked_in_etcds_order(void **ctx)
 {
     (void)ctx;
     static const char *const fresh[] = {"http://d:1"};
@@ -325,7 +325,7 @@ int main(void)
         cmocka_unit_test(initial_cluster_gives_members_in_order_of_ids),
         cmocka_unit_test(a_name_given_twice_is_one_member_with_two_urls),
         cmocka_unit_test(bad_initial_clusters_are_refused),
-        cmocka_unit_test(changes_are_judged_in_etcds_order),
+        cmocka_unit_test(changes_are_checked_in_etcds_order),
         cmocka_unit_test(removed_members_stay_removed_and_sorted),
         cmocka_unit_test(attributes_change_only_members_that_are_there),
         cmocka_unit_test(json_is_written_as_go_writes_it),

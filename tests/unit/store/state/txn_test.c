@@ -219,7 +219,7 @@ static void a_txn_that_changes_nothing_keeps_the_revision(void **ctx)
     fixture_end(&f);
 }
 
-static void nested_compares_are_judged_on_the_state_before(void **ctx)
+static void nested_compares_are_checked_on_the_state_before(void **ctx)
 {
     (void)ctx;
     struct fixture f;
@@ -395,7 +395,7 @@ int main(void)
         cmocka_unit_test(ops_see_what_stood_before_them_in_the_txn),
         cmocka_unit_test(all_changes_of_a_txn_share_a_revision_and_count_subs),
         cmocka_unit_test(a_txn_that_changes_nothing_keeps_the_revision),
-        cmocka_unit_test(nested_compares_are_judged_on_the_state_before),
+        cmocka_unit_test(nested_compares_are_checked_on_the_state_before),
         cmocka_unit_test(checks_run_before_any_effect),
         cmocka_unit_test(slices_make_no_difference),
         cmocka_unit_test(large_values_are_compared_in_slices),

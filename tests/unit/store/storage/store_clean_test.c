@@ -508,7 +508,7 @@ static err open_unless_full(void *ctx, int dir, const char *name, unsigned flags
     return io_fs_real.open(ctx, dir, name, flags, mode, ret_file);
 }
 
-static void an_input_that_cannot_be_opened_for_want_of_room_is_no_damage(void **state)
+static void an_input_that_cannot_be_opened_for_want_of_space_is_no_damage(void **state)
 {
     struct io_fs fs = io_fs_real;
     fs.open = open_unless_full;
@@ -636,12 +636,12 @@ static void defragment_seals_and_cleans(void **state)
     free(fixture);
 }
 
-static bool has_no_room_for_spares;
+static bool has_no_space_for_spares;
 
 static err open_unless_spare(void *ctx, int dir, const char *name, unsigned flags, unsigned mode,
                              int *ret_file)
 {
-    if (has_no_room_for_spares && (flags & IO_CREATE) && strstr(name, "spare-"))
+    if (has_no_space_for_spares && (flags & IO_CREATE) && strstr(name, "spare-"))
         return ERR_DISK_FULL;
     return io_fs_real.open(ctx, dir, name, flags, mode, ret_file);
 }
@@ -651,7 +651,7 @@ static uint64_t stopped_clock(void *ctx)
     return 1;
 }
 
-static void defragment_uses_room_that_has_just_come_back(void **state)
+static void defragment_uses_space_that_has_just_come_back(void **state)
 {
     struct io_fs fs = io_fs_real;
     fs.open = open_unless_spare;
@@ -660,13 +660,13 @@ static void defragment_uses_room_that_has_just_come_back(void **state)
     fixture->config.now_ns = stopped_clock;
     restart(fixture);
     fixture_run(fixture, true);
-    has_no_room_for_spares = true;
+    has_no_space_for_spares = true;
     fixture_changes(fixture, 2000);
     sync_now(fixture);
     fixture_sweep(fixture, 400);
     fixture_run(fixture, true);
     assert_true(fixture->status.disk_full);
-    has_no_room_for_spares = false;
+    has_no_space_for_spares = false;
     storage_store_defragment(fixture->store);
     fixture_run(fixture, true);
     assert_int_equal(fixture->cleaned, 1);
@@ -759,7 +759,7 @@ static void record_rots(const struct fixture *fixture, const struct segment *seg
 }
 
 /* A segment that the disk gives back in part is damage with a name and a place, not the end. */
-static void what_a_segment_has_lost_is_told(void **state)
+static void what_a_segment_has_lost_is_reported(void **state)
 {
     struct fixture *fixture = fixture_new(65536);
     fixture_changes(fixture, 1500);
@@ -829,7 +829,7 @@ static void cleaning_does_not_launder_rot(void **state)
         seq--;
     assert_true(seq >= first->name.first);
     record_rots(fixture, first, segment_row_find(first, seq), name);
-    bool told = false;
+    bool reported = false;
     for (bool more = true; more;) {
         more = storage_store_begin(fixture->store) || storage_store_work(fixture->store);
         storage_store_finish(fixture->store);
@@ -837,10 +837,10 @@ static void cleaning_does_not_launder_rot(void **state)
         if (fixture->status.fault.seq) {
             assert_int_equal(fixture->status.fault.seq, seq);
             assert_string_equal(fixture->status.fault.file, name);
-            told = true;
+            reported = true;
         }
     }
-    assert_true(told);
+    assert_true(reported);
     storage_store_defragment(fixture->store);
     fixture_run(fixture, true);
     assert_int_equal(fixture->cleaned, 1);
@@ -913,12 +913,12 @@ int main(void)
         cmocka_unit_test(marks_above_the_reported_floor_are_not_copied),
         cmocka_unit_test(giant_segments_are_planned_by_what_stays),
         cmocka_unit_test(defragment_seals_and_cleans),
-        cmocka_unit_test(defragment_uses_room_that_has_just_come_back),
+        cmocka_unit_test(defragment_uses_space_that_has_just_come_back),
         cmocka_unit_test(cleaning_works_harder_only_near_the_quota),
         cmocka_unit_test(defragment_ends_and_leaves_no_value_that_was_dead),
         cmocka_unit_test(damaged_rows_are_made_anew),
-        cmocka_unit_test(what_a_segment_has_lost_is_told),
-        cmocka_unit_test(an_input_that_cannot_be_opened_for_want_of_room_is_no_damage),
+        cmocka_unit_test(what_a_segment_has_lost_is_reported),
+        cmocka_unit_test(an_input_that_cannot_be_opened_for_want_of_space_is_no_damage),
         cmocka_unit_test(cleaning_does_not_launder_rot),
         cmocka_unit_test(rot_in_what_a_cleaning_relied_on_is_refused),
     };

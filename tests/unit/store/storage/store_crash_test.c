@@ -181,14 +181,14 @@ static struct fixture *fixture_filled(struct disk *disk)
     return fixture;
 }
 
-/* Not one byte is free. A segment's worth of changes still fits, and a compaction makes room. */
-static void a_disk_without_any_room_is_cleaned(void **state)
+/* Not one byte is free. A segment's worth of changes still fits, and a compaction makes space. */
+static void a_disk_without_any_space_is_cleaned(void **state)
 {
     for (unsigned late_changes = 0; late_changes <= 1000; late_changes += 200) {
         struct disk *disk = disk_new(&no_hooks, 1);
         struct fixture *fixture = fixture_filled(disk);
-        uint64_t room = disk_used(disk);
-        disk_set_room(disk, room);
+        uint64_t space = disk_used(disk);
+        disk_set_space(disk, space);
         fixture_changes(fixture, late_changes);
         storage_store_sync(fixture->store);
         fixture_flush(fixture);
@@ -197,7 +197,7 @@ static void a_disk_without_any_room_is_cleaned(void **state)
         for (unsigned retries = 0; retries < 10; retries++)
             fixture_run(fixture, true);
         assert_false(fixture->status.disk_full);
-        assert_true(disk_used(disk) < room / 3 * 2);
+        assert_true(disk_used(disk) < space / 3 * 2);
 
         fixture_close(fixture);
         fixture_open(fixture);
@@ -208,19 +208,19 @@ static void a_disk_without_any_room_is_cleaned(void **state)
 }
 
 /* The store's thread does not call storage_store_work while a write waits. */
-static void cleaning_makes_room_for_a_write_that_waits(void **state)
+static void cleaning_makes_space_for_a_write_that_waits(void **state)
 {
     struct disk *disk = disk_new(&no_hooks, 1);
     struct fixture *fixture = fixture_filled(disk);
     storage_store_sync(fixture->store);
     fixture_flush(fixture);
     fixture_sweep(fixture, fixture->model.seq);
-    disk_set_room(disk, disk_used(disk));
+    disk_set_space(disk, disk_used(disk));
     fixture_changes(fixture, 3000);
     fixture_flush(fixture);
     assert_true(fixture->status.written_seq < fixture->model.seq);
 
-    disk_set_room(disk, disk_used(disk) + (28 << 10)); /* too little for a new segment */
+    disk_set_space(disk, disk_used(disk) + (28 << 10)); /* too little for a new segment */
     for (unsigned turn = 0; turn < 100; turn++) {
         storage_store_keep_up(fixture->store);
         fixture_run(fixture, false);
@@ -242,15 +242,15 @@ static enum disk_fault fill_up(void *ctx, const char *call, const char *name, bo
 {
     struct filling *filling = ctx;
     if (filling->calls_left-- == 0)
-        disk_set_room(filling->disk, 1);
+        disk_set_space(filling->disk, 1);
     return DISK_FINE;
 }
 
-/* No room from some call on, and room again later: nothing is lost, it is said, and all that waited
- * is written. */
+/* No space from some call on, and space again later: nothing is lost, it is said, and all that
+ * waited is written. */
 static void a_full_disk_is_no_failure(void **state)
 {
-    unsigned told = 0;
+    unsigned reported = 0;
     for (uint64_t at = 0; at < 400; at += 3) {
         struct filling filling = {.calls_left = at};
         filling.disk = disk_new(&(struct disk_hooks){.ctx = &filling, .before = fill_up}, 1);
@@ -277,11 +277,11 @@ static void a_full_disk_is_no_failure(void **state)
             if (i % 4 == 3)
                 fixture_sweep(fixture, fixture->status.synced_seq);
         }
-        told += full;
+        reported += full;
         if (at < 30)
             assert_true(full);
         filling.calls_left = UINT64_MAX;
-        disk_set_room(filling.disk, 0); /* no bound */
+        disk_set_space(filling.disk, 0); /* no bound */
         unsigned tries = 0;
         while (fixture->status.written_seq < fixture->model.seq) {
             assert_true(tries++ < 1000);
@@ -293,7 +293,7 @@ static void a_full_disk_is_no_failure(void **state)
         fixture_assert_log(fixture, fixture->model.seq);
         fixture_free(fixture, filling.disk);
     }
-    assert_true(told > 20);
+    assert_true(reported > 20);
 }
 
 /* On the disk of a store with sealed, cleaned and open segments and a checkpoint: a flipped bit
@@ -409,7 +409,7 @@ static struct fixture *fixture_behind(struct disk *disk, size_t tail_bytes_max)
 static unsigned segments_after_burst(size_t tail_bytes_max, uint64_t disk_bytes)
 {
     struct disk *disk = disk_new(&no_hooks, 1);
-    disk_set_room(disk, disk_bytes);
+    disk_set_space(disk, disk_bytes);
     struct fixture *fixture = fixture_behind(disk, tail_bytes_max);
     unsigned count = fixture_file_count(fixture, ".seg");
     fixture_free(fixture, disk);
@@ -430,7 +430,7 @@ static void a_full_disk_cleans_longer_segments(void **state)
     struct disk *disk = disk_new(&no_hooks, 1);
     struct fixture *fixture = fixture_behind(disk, 1 << 20);
     fixture_run(fixture, true);
-    disk_set_room(disk, disk_used(disk));
+    disk_set_space(disk, disk_used(disk));
     fixture_sweep(fixture, revlog_table(fixture->log)->segments[0]->name.last * 4 / 5);
     for (unsigned retries = 0; retries < 10; retries++)
         fixture_run(fixture, true);
@@ -448,8 +448,8 @@ int main(void)
         cmocka_unit_test(dies_at_every_call_of_a_first_life),
         cmocka_unit_test(dies_at_every_call_of_a_later_life),
         cmocka_unit_test(a_full_disk_is_no_failure),
-        cmocka_unit_test(a_disk_without_any_room_is_cleaned),
-        cmocka_unit_test(cleaning_makes_room_for_a_write_that_waits),
+        cmocka_unit_test(a_disk_without_any_space_is_cleaned),
+        cmocka_unit_test(cleaning_makes_space_for_a_write_that_waits),
         cmocka_unit_test(flipped_bits_in_files_are_seen),
         cmocka_unit_test(dies_at_every_call_that_undoes_a_long_entry),
         cmocka_unit_test(a_lost_file_is_refused),

@@ -51,7 +51,7 @@ static void flushed_changes_survive(void **state)
     free(fixture);
 }
 
-static void records_larger_than_a_segment_find_room(void **state)
+static void records_larger_than_a_segment_find_space(void **state)
 {
     struct fixture *fixture = malloc(sizeof(*fixture));
     fixture_init(fixture, 16384);
@@ -350,7 +350,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(empty_store_opens_empty),
         cmocka_unit_test(flushed_changes_survive),
-        cmocka_unit_test(records_larger_than_a_segment_find_room),
+        cmocka_unit_test(records_larger_than_a_segment_find_space),
         cmocka_unit_test(frames_alone_take_one_segment),
         cmocka_unit_test(sync_is_answered),
         cmocka_unit_test(an_entry_without_its_frame_is_undone),

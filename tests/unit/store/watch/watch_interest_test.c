@@ -63,8 +63,8 @@ static void no_watched_key_is_denied(void **state)
         }
         range->is_added = !range->is_added;
         for (unsigned i = 0; i < 8; i++) {
-            uint8_t room[KEY_BYTES];
-            struct bytes key = i == 0 ? range->span.key : random_key(&prng, room);
+            uint8_t scratch[KEY_BYTES];
+            struct bytes key = i == 0 ? range->span.key : random_key(&prng, scratch);
             bool is_held = false, may_hold = watch_interest_may_hold(&interest, key);
             for (unsigned r = 0; r < RANGES; r++)
                 is_held |= ranges[r].is_added && mvcc_span_has(&ranges[r].span, key);

@@ -490,8 +490,8 @@ static void start_over(struct world *self, struct channel *channel)
                                 .refuse_permille = below(self, 3) ? 0 : (unsigned)below(self, 400)};
 }
 
-/* The hub is idle, so a stream that never refuses has had everything. Its watchers may be told of
- * no compaction up to this revision any more. */
+/* The hub is idle, so a stream that never refuses has had everything. Its watchers may be notified
+ * of no compaction up to this revision any more. */
 static void note_caught_up(struct world *self, struct channel *channel, int64_t revision)
 {
     for (unsigned i = 0; i < WATCHERS && channel->refuse_permille == 0; i++) {

@@ -150,7 +150,7 @@ static void test_large_revisions(void **state)
     tear_down(&rig, &log);
 }
 
-/* Refused in the middle: what was refused is told once the stream is ready, and nothing twice. */
+/* Refused in the middle: what was refused is sent once the stream is ready, and nothing twice. */
 static void test_refused(void **state)
 {
     (void)state;
@@ -242,7 +242,7 @@ static void test_compacted_behind_a_client_that_does_not_read(void **state)
 }
 
 /* A large value goes to a hundred clients, who take their time: one pin keeps it for all of them,
- * over a compaction and behind what the hub has told since, and goes with the last of them. */
+ * over a compaction and behind what the hub has sent since, and goes with the last of them. */
 static void test_read_later(void **state)
 {
     (void)state;
@@ -503,18 +503,18 @@ static void test_a_closed_stream_delays_no_other(void **state)
 
 /* A stream that takes a few responses each time that it becomes ready. */
 struct narrow {
-    unsigned room;
-    size_t free_bytes;  /* a response up to this size leaves the room as it is */
+    unsigned space;
+    size_t free_bytes;  /* a response up to this size leaves the space as it is */
     int64_t *revisions; /* the last one of each watcher */
-    uint64_t pause_ms;  /* before it has room again */
+    uint64_t pause_ms;  /* before it has space again */
 };
 
 static bool deliver_narrow(void *owner, const struct watch_delivery *delivery)
 {
     struct narrow *self = owner;
-    if (self->room == 0)
+    if (self->space == 0)
         return false;
-    self->room -= delivery->bytes > self->free_bytes;
+    self->space -= delivery->bytes > self->free_bytes;
     self->revisions[delivery->watch_id] = delivery->revision;
     return true;
 }
@@ -523,7 +523,7 @@ static bool deliver_narrow(void *owner, const struct watch_delivery *delivery)
  * is sent, not the number of watchers that wait. */
 static void test_watchers_of_a_full_stream_take_turns(void **state)
 {
-    enum { WATCHERS = 10000, ROOM = 200, ROUND = WATCHERS / ROOM, STEPS = 30 * ROOM };
+    enum { WATCHERS = 10000, SPACE = 200, ROUND = WATCHERS / SPACE, STEPS = 30 * SPACE };
     static const struct watch_ops narrow_ops = {.deliver = deliver_narrow};
     static int64_t revisions[WATCHERS];
     struct narrow client = {.revisions = revisions};
@@ -540,7 +540,7 @@ static void test_watchers_of_a_full_stream_take_turns(void **state)
         unsigned budget = turn ? STEPS : 2 * WATCHERS;
         rig_put(&rig, "a", "1");
         rig_publish(&rig);
-        client.room = ROOM;
+        client.space = SPACE;
         watch_stream_ready(log.hub, log.stream);
         assert_false(watch_hub_run(log.hub, mvcc_store_view(rig.store), 0, &budget));
     }
@@ -552,18 +552,18 @@ static void test_watchers_of_a_full_stream_take_turns(void **state)
 
 /* Writes so many revisions at once, and returns how many responses bring them. */
 static unsigned responses_to_burst(struct log *log, struct narrow *client, unsigned revisions,
-                                   unsigned room)
+                                   unsigned capacity)
 {
     unsigned responses = 0;
     for (unsigned i = 0; i < revisions; i++)
         rig_put(log->rig, "a", "1");
     rig_publish(log->rig);
     do {
-        client->room = room;
+        client->space = capacity;
         log->now_ms += client->pause_ms;
         watch_stream_ready(log->hub, log->stream);
         run(log);
-        responses += room - client->room;
+        responses += capacity - client->space;
     } while (watch_stream_is_behind(log->stream));
     assert_int_equal(client->revisions[0], mvcc_store_revision(log->rig->store));
     return responses;
@@ -665,13 +665,13 @@ static void test_history_and_new_events_share_a_full_stream(void **state)
         int64_t live = watch_all(&log, 0, 0), behind = watch_all(&log, 1, 0);
         if (variant % 2)
             watch_all(&log, 1, 0);
-        client.room = variant / 2;
+        client.space = variant / 2;
         run(&log);
         int64_t before = revisions[behind];
         for (unsigned turn = 0; turn < TURNS; turn++) {
             rig_put(&rig, "a", "1");
             rig_publish(&rig);
-            client.room = 1;
+            client.space = 1;
             watch_stream_ready(log.hub, log.stream);
             run(&log);
         }
@@ -731,7 +731,7 @@ static void test_ids(void **state)
     tear_down(&rig, &log);
 }
 
-/* Views of another store: nothing is told, the streams are to begin again. */
+/* Views of another store: nothing is sent, the streams are to begin again. */
 static void test_another_store(void **state)
 {
     (void)state;

@@ -1,5 +1,5 @@
 /* Two fronts' hubs beside a writer that flushes, compacts and cleans all the time. Each transaction
- * puts one key, so whoever watches all keys must be told of each revision once, in order: those
+ * puts one key, so whoever watches all keys must be notified of each revision once, in order: those
  * that follow live, those that come out of the past, and those that take nothing for a while. */
 #include "store_fixture.h"
 
@@ -23,7 +23,7 @@ struct channel {
     struct prng *prng;
     const struct mvcc_view **view;
     int64_t next; /* the revision that must come next */
-    uint64_t told;
+    uint64_t sent;
     bool from_now; /* may not be ended by a compaction */
     bool refuses, gone;
 };
@@ -34,7 +34,7 @@ struct front {
     struct watch_hub *hub;
     const struct mvcc_view *view;
     struct channel channels[STREAMS];
-    uint64_t told;
+    uint64_t sent;
 };
 
 static bool on_deliver(void *owner, const struct watch_delivery *delivery)
@@ -55,7 +55,7 @@ static bool on_deliver(void *owner, const struct watch_delivery *delivery)
             continue;
         assert_int_equal(event.revision, self->next);
         self->next++;
-        self->told++;
+        self->sent++;
     }
     assert_int_equal(delivery->revision, self->next - 1);
     return true;
@@ -84,7 +84,7 @@ static void begin(struct front *self, struct channel *channel)
 {
     const struct mvcc_view *view = self->view;
     int64_t floor = view->compact_revision > 2 ? view->compact_revision : 2, id;
-    self->told += channel->told;
+    self->sent += channel->sent;
     *channel = (struct channel){.prng = &self->prng, .view = &self->view};
     channel->from_now = view->revision <= floor || prng_below(&self->prng, 2);
     channel->next =
@@ -141,7 +141,7 @@ static void *serve(void *arg)
         epoch_leave(slot);
     }
     for (unsigned i = 0; i < STREAMS; i++)
-        self->told += self->channels[i].told;
+        self->sent += self->channels[i].sent;
     watch_hub_free(self->hub);
     return NULL;
 }
@@ -191,7 +191,7 @@ static void test_hubs_beside_a_writer(void **state)
     write_all(shared);
     for (unsigned i = 0; i < HUBS; i++) {
         assert_int_equal(pthread_join(threads[i], NULL), 0);
-        assert_true(fronts[i].told > 0);
+        assert_true(fronts[i].sent > 0);
     }
     rig_done(&shared->rig);
     free(fronts);

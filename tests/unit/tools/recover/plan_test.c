@@ -50,7 +50,7 @@ static Recoverpb__Host *entry_new(unsigned number, struct arena *arena)
     Recoverpb__Host *host = RECOVER_NEW(arena, Host, host);
     host->name = arena_printf(arena, "etcd%u; reboot", number);
     host->member_id = 1 + number;
-    CHART_ADD(arena, host, peer_urls, arena_printf(arena, "http://10.0.0.%u:2380", number));
+    REPORT_ADD(arena, host, peer_urls, arena_printf(arena, "http://10.0.0.%u:2380", number));
     return host;
 }
 
@@ -62,7 +62,7 @@ static void add_source(struct world *self, Recoverpb__Source__Kind kind, char *h
     source->host = host;
     source->revision = revision;
     source->is_wanted = revision != 0;
-    CHART_ADD(&self->arena, self->facts, sources, source);
+    REPORT_ADD(&self->arena, self->facts, sources, source);
 }
 
 static void add_host(struct world *self, unsigned number, const struct condition *condition,
@@ -79,8 +79,8 @@ static void add_host(struct world *self, unsigned number, const struct condition
     host->revision = (int64_t)condition->index;
     bool shows_list = HOST_IS(host, RUNS) || (is_here && host->index && !HOST_IS(host, DAMAGED));
     for (unsigned i = 0; shows_list && i < HOSTS; i++)
-        CHART_ADD(&self->arena, host, members, entry_new(i, &self->arena));
-    CHART_ADD(&self->arena, self->facts, hosts, host);
+        REPORT_ADD(&self->arena, host, members, entry_new(i, &self->arena));
+    REPORT_ADD(&self->arena, self->facts, hosts, host);
     if (host->index && !HOST_IS(host, RUNS))
         add_source(self, RECOVERPB__SOURCE__KIND__STORE, host->name, host->revision);
 }
@@ -96,7 +96,7 @@ static bool world_make(struct world *self, size_t number)
     for (unsigned i = 0; i < HOSTS; i++, number /= CONDITIONS)
         add_host(self, i, &conditions[number % CONDITIONS], i == here);
     if (backup != NO_BACKUP)
-        add_source(self, RECOVERPB__SOURCE__KIND__ARCHIVE, chart_text(&self->arena, "admin"),
+        add_source(self, RECOVERPB__SOURCE__KIND__ARCHIVE, report_text(&self->arena, "admin"),
                    revisions[backup]);
     if (number == 1)
         self->facts->keep = self->facts->hosts[0]->name;
@@ -160,7 +160,7 @@ static void check_plan(const struct world *self)
 static void check_advice(struct world *self)
 {
     AUTO(buf_done) struct buf text = {0};
-    const struct invocation invocation = {chart_text(&self->arena, "admin"), "", "", ""};
+    const struct invocation invocation = {report_text(&self->arena, "admin"), "", "", ""};
     const Recoverpb__Advice *advice = advice_make(self->facts, &invocation, &self->arena);
     const enum plan_kind kind = self->plan.kind;
     assert_true(err_ok(advice_put_text(advice, &self->arena, &text)) && advice->happened[0]);
@@ -226,14 +226,14 @@ static void world_of_lost_data(struct world *self)
     self->facts = RECOVER_NEW(&self->arena, Facts, facts);
     for (unsigned i = 0; i < HOSTS; i++)
         add_host(self, i, &(struct condition){STATE(EMPTY)}, i == 0);
-    add_source(self, RECOVERPB__SOURCE__KIND__ARCHIVE, chart_text(&self->arena, "admin"), 30);
-    self->facts->sources[0]->place = chart_text(&self->arena, "/archive");
+    add_source(self, RECOVERPB__SOURCE__KIND__ARCHIVE, report_text(&self->arena, "admin"), 30);
+    self->facts->sources[0]->place = report_text(&self->arena, "/archive");
     self->facts->sources[0]->timeline = 2;
 }
 
 static const Recoverpb__Advice *advise(struct world *self)
 {
-    const struct invocation invocation = {chart_text(&self->arena, "admin"), "", "", ""};
+    const struct invocation invocation = {report_text(&self->arena, "admin"), "", "", ""};
     return advice_make(self->facts, &invocation, &self->arena);
 }
 
@@ -247,7 +247,7 @@ static void test_cut_or_mistyped_facts_are_refused(void **state)
         facts_format(facts_to_hand_on(world.facts, false, &world.arena), &world.arena);
     /* The last letter may have bits that mean nothing. */
     for (size_t at = 0; at + 1 < strcspn(seen, "="); at++) {
-        char *text = chart_text(&world.arena, seen);
+        char *text = report_text(&world.arena, seen);
         text[at] = text[at] == 'A' ? 'B' : 'A';
         assert_false(err_ok(facts_parse(text, 0, &world.arena, &facts)));
         text[at] = seen[at];
@@ -278,7 +278,7 @@ static void test_file_of_an_earlier_attempt_is_kept(void **state)
     static struct world world;
     world_of_lost_data(&world);
     world.facts->sources[0]->kind = RECOVERPB__SOURCE__KIND__FILE;
-    world.facts->sources[0]->place = chart_text(&world.arena, "/root/etcd-recover-30.db");
+    world.facts->sources[0]->place = report_text(&world.arena, "/root/etcd-recover-30.db");
     const Recoverpb__Advice *advice = advise(&world);
     assert_string_equal(advice->situation, "lost-data");
     for (size_t i = 0; i < advice->n_steps; i++)
@@ -296,9 +296,10 @@ static void test_another_moment_is_offered_for_the_same_keys(void **state)
         add_host(&world, i, &conditions[0], false);
     world.facts->sources[0]->is_wanted = false;
     world.facts->wish = RECOVER_NEW(&world.arena, Wish, wish);
-    world.facts->wish->time = chart_text(&world.arena, "9h ago");
+    world.facts->wish->time = report_text(&world.arena, "9h ago");
     world.facts->wish->has_keys = true;
-    world.facts->wish->keys = (ProtobufCBinaryData){4, (uint8_t *)chart_text(&world.arena, "/a b")};
+    world.facts->wish->keys =
+        (ProtobufCBinaryData){4, (uint8_t *)report_text(&world.arena, "/a b")};
     const Recoverpb__Advice *advice = advise(&world);
     assert_int_equal(advice->n_answers, 1);
     assert_non_null(strstr(advice->answers[0]->step->command, " --keys='/a b' "));

@@ -2,7 +2,7 @@
  *
  * --initial-cluster and its token are compared only to explain different cluster IDs. A member
  * with data ignores them, and they go stale as members change. */
-#include "doctor/judge_internal.h"
+#include "doctor/check_internal.h"
 
 #include "base/array.h"
 #include "datadir/newest.h"
@@ -12,7 +12,7 @@
 
 #include <inttypes.h>
 
-/* What a difference leads to. Any other setting of a chart gets a plain warning. */
+/* What a difference leads to. Any other setting of a report gets a plain warning. */
 static const struct {
     const char *flag;
     enum finding_level level;
@@ -29,50 +29,50 @@ static const struct {
     {"client-cert-auth", FINDING_WARN, "a certificate names a user only at some members"},
 };
 
-/* NULL: the chart does not say. */
-typedef const char *value_fn(const struct review *self, const Doctorpb__Chart *chart,
+/* NULL: the report does not say. */
+typedef const char *value_fn(const struct review *self, const Doctorpb__Chart *report,
                              const char *flag);
 
-static const char *setting_of(const struct review *self, const Doctorpb__Chart *chart,
+static const char *setting_of(const struct review *self, const Doctorpb__Chart *report,
                               const char *flag)
 {
     if (strcmp(flag, "quota-backend-bytes") == 0) /* etcd tells this one too */
-        return chart->quota_bytes ? TEXT(self, "%" PRId64, chart->quota_bytes) : NULL;
-    return chart_setting(chart, flag);
+        return report->quota_bytes ? TEXT(self, "%" PRId64, report->quota_bytes) : NULL;
+    return report_setting(report, flag);
 }
 
 /* Major and minor. */
-static const char *version_of(const struct review *self, const Doctorpb__Chart *chart,
+static const char *version_of(const struct review *self, const Doctorpb__Chart *report,
                               const char *unused)
 {
-    const char *dot = strchr(chart->version, '.');
-    return dot ? TEXT(self, "%.*s", (int)(dot + 1 - chart->version + strcspn(dot + 1, ".")),
-                      chart->version)
+    const char *dot = strchr(report->version, '.');
+    return dot ? TEXT(self, "%.*s", (int)(dot + 1 - report->version + strcspn(dot + 1, ".")),
+                      report->version)
                : NULL;
 }
 
-static const char *release_of(const struct review *self, const Doctorpb__Chart *chart,
+static const char *release_of(const struct review *self, const Doctorpb__Chart *report,
                               const char *unused)
 {
-    if (chart->kind != DOCTORPB__KIND__MEMBER)
+    if (report->kind != DOCTORPB__KIND__MEMBER)
         return NULL;
-    return chart->release[0] ? chart->release : "an earlier release";
+    return report->release[0] ? report->release : "an earlier release";
 }
 
 /* "1000 on etcd1, etcd2; 5000 on etcd3", or NULL if all that say have the same value. */
 static const char *difference(const struct review *self, value_fn *value_of, const char *flag)
 {
-    const char *values[CHARTS_MAX], *owners[CHARTS_MAX], *text = "";
+    const char *values[REPORTS_MAX], *owners[REPORTS_MAX], *text = "";
     size_t count = 0;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        const char *value = value_of(self, chart, flag);
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        const char *value = value_of(self, report, flag);
         size_t at = 0;
         if (!value)
             continue;
         while (at < count && strcmp(values[at], value) != 0)
             at++;
-        owners[at] = judge_list(self, at < count ? owners[at] : NULL, chart->name);
+        owners[at] = check_list(self, at < count ? owners[at] : NULL, report->name);
         values[at] = value;
         count += at == count;
     }
@@ -81,7 +81,7 @@ static const char *difference(const struct review *self, value_fn *value_of, con
     return count > 1 ? text : NULL;
 }
 
-static void judge_setting(const struct review *self, const char *flag)
+static void check_setting(const struct review *self, const char *flag)
 {
     const char *text = difference(self, setting_of, flag);
     enum finding_level level = FINDING_WARN;
@@ -105,19 +105,19 @@ static bool have_same_origin(const Doctorpb__Chart *a, const Doctorpb__Chart *b)
            !origins_differ(origin_parse(bytes_str(a->origin)), origin_parse(bytes_str(b->origin)));
 }
 
-/* A chart of the cluster that most members belong to. One with a leader wins a tie. */
-static const Doctorpb__Chart *main_chart(const struct charts *charts)
+/* A report of the cluster that most members belong to. One with a leader wins a tie. */
+static const Doctorpb__Chart *main_report(const struct reports *reports)
 {
     const Doctorpb__Chart *best = NULL;
     size_t best_weight = 0;
-    for (size_t i = 0; i < charts->count; i++) {
-        const Doctorpb__Chart *chart = charts->items[i];
-        size_t weight = chart_runs(chart) + (chart_runs(chart) && !chart->is_leaderless);
-        for (size_t j = 0; j < charts->count; j++)
-            if (have_same_origin(charts->items[j], chart))
+    for (size_t i = 0; i < reports->count; i++) {
+        const Doctorpb__Chart *report = reports->items[i];
+        size_t weight = report_runs(report) + (report_runs(report) && !report->is_leaderless);
+        for (size_t j = 0; j < reports->count; j++)
+            if (have_same_origin(reports->items[j], report))
                 weight += 3;
-        if (chart->cluster_id && weight > best_weight) {
-            best = chart;
+        if (report->cluster_id && weight > best_weight) {
+            best = report;
             best_weight = weight;
         }
     }
@@ -125,21 +125,21 @@ static const Doctorpb__Chart *main_chart(const struct charts *charts)
 }
 
 /* Such a side may take writes, so the number of its members says nothing about its worth. */
-static bool side_has_leader(const struct charts *charts, const Doctorpb__Chart *chart)
+static bool side_has_leader(const struct reports *reports, const Doctorpb__Chart *report)
 {
-    for (size_t i = 0; i < charts->count; i++)
-        if (have_same_origin(charts->items[i], chart) && chart_runs(charts->items[i]) &&
-            !charts->items[i]->is_leaderless)
+    for (size_t i = 0; i < reports->count; i++)
+        if (have_same_origin(reports->items[i], report) && report_runs(reports->items[i]) &&
+            !reports->items[i]->is_leaderless)
             return true;
     return false;
 }
 
-static const char *keep_both_sides(const struct review *self, const Doctorpb__Chart *chart)
+static const char *keep_both_sides(const struct review *self, const Doctorpb__Chart *report)
 {
     return TEXT(self,
                 "The side of %s has a leader, and may have taken writes. Do not wipe any member "
                 "yet: " REMEDY_RECOVER ".",
-                chart->name);
+                report->name);
 }
 
 static bool differ(const char *a, const char *b)
@@ -147,58 +147,58 @@ static bool differ(const char *a, const char *b)
     return a[0] && b[0] && strcmp(a, b) != 0;
 }
 
-static void judge_other_cluster(const struct review *self, const Doctorpb__Chart *chart,
+static void check_other_cluster(const struct review *self, const Doctorpb__Chart *report,
                                 const Doctorpb__Chart *most)
 {
-    const char *cause = chart->has_data ? "its data directory comes from another first start"
-                                        : "that cluster was bootstrapped with other settings";
+    const char *cause = report->has_data ? "its data directory comes from another first start"
+                                         : "that cluster was bootstrapped with other settings";
     const char *remedy = "Check --data-dir.";
-    if (differ(chart->token_fingerprint, most->token_fingerprint)) {
+    if (differ(report->token_fingerprint, most->token_fingerprint)) {
         cause = "--initial-cluster-token differs";
         remedy = "Set the same token on all members.";
-    } else if (differ(chart->initial_cluster, most->initial_cluster)) {
-        cause = TEXT(self, "--initial-cluster is %s, and on %s it is %s", chart->initial_cluster,
+    } else if (differ(report->initial_cluster, most->initial_cluster)) {
+        cause = TEXT(self, "--initial-cluster is %s, and on %s it is %s", report->initial_cluster,
                      most->name, most->initial_cluster);
         remedy = "Set the same list on all members.";
-    } else if (!chart->has_data) {
+    } else if (!report->has_data) {
         remedy = "To join it, run `etcdctl member add`.";
     }
     const char *first = self->host ? "" : "Check --endpoints first. ";
-    if (side_has_leader(self->charts, chart))
-        remedy = TEXT(self, "%s%s", first, keep_both_sides(self, chart));
-    else if (chart->has_data)
+    if (side_has_leader(self->reports, report))
+        remedy = TEXT(self, "%s%s", first, keep_both_sides(self, report));
+    else if (report->has_data)
         remedy = TEXT(self,
                       "%s%s If %s holds no data that you need, stop it, move its data directory "
                       "away, and start it.",
-                      first, remedy, chart->name);
-    review_say(self, FINDING_FAIL, "cluster-id", chart->name,
+                      first, remedy, report->name);
+    review_say(self, FINDING_FAIL, "cluster-id", report->name,
                TEXT(self, "%s another cluster than %s: %s",
-                    chart->has_data ? "belongs to" : "would bootstrap", most->name, cause),
+                    report->has_data ? "belongs to" : "would bootstrap", most->name, cause),
                remedy);
 }
 
 /* One finding for all, which blames no member: the majority may be the side that has lost data.
  * Returns true if histories differ. */
-static bool judge_histories(const struct review *self)
+static bool check_histories(const struct review *self)
 {
-    const struct charts *charts = self->charts;
+    const struct reports *reports = self->reports;
     const char *names = NULL, *held = NULL;
-    for (size_t i = 0; i < charts->count; i++) {
-        const Doctorpb__Chart *chart = charts->items[i];
+    for (size_t i = 0; i < reports->count; i++) {
+        const Doctorpb__Chart *report = reports->items[i];
         struct history ours, theirs;
         char text[HISTORY_TEXT_BYTES];
         bool differs = false;
-        if (history_parse(bytes_str(chart->history), &ours).code)
+        if (history_parse(bytes_str(report->history), &ours).code)
             continue;
-        for (size_t j = 0; j < charts->count && !differs; j++)
-            differs = have_same_origin(chart, charts->items[j]) &&
-                      err_ok(history_parse(bytes_str(charts->items[j]->history), &theirs)) &&
+        for (size_t j = 0; j < reports->count && !differs; j++)
+            differs = have_same_origin(report, reports->items[j]) &&
+                      err_ok(history_parse(bytes_str(reports->items[j]->history), &theirs)) &&
                       histories_differ(&ours, &theirs);
         if (!differs)
             continue;
-        names = judge_list(self, names, chart->name);
-        held = judge_list(self, held,
-                          TEXT(self, "%s has %s", chart->name, history_describe(&ours, text)));
+        names = check_list(self, names, report->name);
+        held = check_list(self, held,
+                          TEXT(self, "%s has %s", report->name, history_describe(&ours, text)));
     }
     if (names)
         review_say(self, FINDING_FAIL, "history", names,
@@ -207,31 +207,31 @@ static bool judge_histories(const struct review *self)
 }
 
 /* An operator who must force a cluster needs the member that an election would choose. */
-static void judge_newest(const struct review *self)
+static void check_newest(const struct review *self)
 {
-    const char *names = NULL, *untold = NULL;
-    struct log_end told[CHARTS_MAX];
+    const char *names = NULL, *unreported = NULL;
+    struct log_end reported[REPORTS_MAX];
     size_t count = 0;
     bool has_leader = false, has_rollback = false;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
         struct history history;
-        has_leader |= chart_runs(chart) && !chart->is_leaderless;
-        if (history_parse(bytes_str(chart->history), &history).code || !history.newest.index) {
-            if (chart_runs(chart))
-                untold = judge_list(self, untold, chart->name);
+        has_leader |= report_runs(report) && !report->is_leaderless;
+        if (history_parse(bytes_str(report->history), &history).code || !history.newest.index) {
+            if (report_runs(report))
+                unreported = check_list(self, unreported, report->name);
             continue;
         }
         has_rollback |= history.is_rolled_back;
-        names = judge_list(self, names, chart->name);
-        told[count++] =
-            (struct log_end){chart->name,         chart->cluster_id,
-                             history.id,          origin_parse(bytes_str(chart->origin)),
+        names = check_list(self, names, report->name);
+        reported[count++] =
+            (struct log_end){report->name,        report->cluster_id,
+                             history.id,          origin_parse(bytes_str(report->origin)),
                              history.newest.term, history.newest.index};
     }
     if (!count || (has_leader && !has_rollback))
         return;
-    const struct newest found = newest_choose(told, count);
+    const struct newest found = newest_choose(reported, count);
     if (found.verdict != NEWEST_FOUND) {
         review_say(self, FINDING_UNKNOWN, "newest-data", names,
                    TEXT(self, "cannot be compared: %s", newest_refusal(found, self->arena)), NULL);
@@ -240,9 +240,9 @@ static void judge_newest(const struct review *self)
     const char *newest = found.member->name;
     const char *ends = TEXT(self, "ends at term %" PRIu64 ", entry %" PRIu64, found.member->term,
                             found.member->index);
-    if (untold) /* etcd */
+    if (unreported) /* etcd */
         review_say(
-            self, FINDING_UNKNOWN, "newest-data", untold,
+            self, FINDING_UNKNOWN, "newest-data", unreported,
             TEXT(self, "may have the newest data; the newest other log, on %s, %s", newest, ends),
             "Before you force a member, upgrade these, or compare their RAFT INDEX in `etcdctl "
             "endpoint status`.");
@@ -251,47 +251,47 @@ static void judge_newest(const struct review *self)
                    TEXT(self, "has the newest data among %s: its log %s", names, ends), NULL);
 }
 
-static void judge_cluster(const struct review *self, const Doctorpb__Chart *chart,
+static void check_cluster(const struct review *self, const Doctorpb__Chart *report,
                           const Doctorpb__Chart *most)
 {
-    struct origin ours = origin_parse(bytes_str(chart->origin));
+    struct origin ours = origin_parse(bytes_str(report->origin));
     struct origin theirs = origin_parse(bytes_str(most->origin));
     char a[ORIGIN_TEXT_BYTES], b[ORIGIN_TEXT_BYTES];
-    if (chart->cluster_id && chart->cluster_id != most->cluster_id)
-        judge_other_cluster(self, chart, most);
+    if (report->cluster_id && report->cluster_id != most->cluster_id)
+        check_other_cluster(self, report, most);
     else if (origins_differ(ours, theirs))
         review_say(
-            self, FINDING_FAIL, "origin", chart->name,
+            self, FINDING_FAIL, "origin", report->name,
             TEXT(self, "began with %s, and %s with %s", origin_describe(ours, a), most->name,
                  origin_describe(theirs, b)),
-            side_has_leader(self->charts, chart)
-                ? keep_both_sides(self, chart)
+            side_has_leader(self->reports, report)
+                ? keep_both_sides(self, report)
                 : "Restore all members from one file, or replace this member. " REMEDY_DIFFERS);
 }
 
 /* ── The whole ──────────────────────────────────────────────────────────────────────────────── */
 
-static void judge_gaps(const struct review *self)
+static void check_gaps(const struct review *self)
 {
     const char *others = NULL, *secrets = NULL, *absent = NULL;
-    const Doctorpb__Chart *list = charts_authority(self->charts);
+    const Doctorpb__Chart *list = reports_authority(self->reports);
     size_t secret_count = 0;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        const char *token = chart_setting(chart, "auth-token");
-        if (chart->kind == DOCTORPB__KIND__OTHER)
-            others = judge_list(self, others, chart->name);
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        const char *token = report_setting(report, "auth-token");
+        if (report->kind == DOCTORPB__KIND__OTHER)
+            others = check_list(self, others, report->name);
         if (token && bytes_has_prefix(bytes_str(token), BYTES_LIT("jwt HS"))) {
-            secrets = judge_list(self, secrets, chart->name);
+            secrets = check_list(self, secrets, report->name);
             secret_count++;
         }
-        if (!list && chart->kind == DOCTORPB__KIND__STAND_IN)
-            list = chart;
+        if (!list && report->kind == DOCTORPB__KIND__STAND_IN)
+            list = report;
     }
     for (size_t i = 0; list && i < list->n_members; i++) {
-        const Doctorpb__Link link = chart_link_to(list->members[i], self->arena);
-        if (!charts_target(self->charts, &link))
-            absent = judge_list(self, absent, link.name);
+        const Doctorpb__Link link = report_link_to(list->members[i], self->arena);
+        if (!reports_target(self->reports, &link))
+            absent = check_list(self, absent, link.name);
     }
     if (absent)
         review_say(self, FINDING_UNKNOWN, "unheard", absent,
@@ -306,21 +306,21 @@ static void judge_gaps(const struct review *self)
                    "Compare the key files by hand.");
 }
 
-const char *judge_agreement(const struct review *self)
+const char *check_agreement(const struct review *self)
 {
-    const Doctorpb__Chart *most = main_chart(self->charts), *fullest = NULL;
+    const Doctorpb__Chart *most = main_report(self->reports), *fullest = NULL;
     size_t member_count = 0;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
         if (most)
-            judge_cluster(self, chart, most);
-        if (!fullest || chart->n_settings > fullest->n_settings)
-            fullest = chart;
-        member_count += chart->kind != DOCTORPB__KIND__CLIENT;
+            check_cluster(self, report, most);
+        if (!fullest || report->n_settings > fullest->n_settings)
+            fullest = report;
+        member_count += report->kind != DOCTORPB__KIND__CLIENT;
     }
-    judge_setting(self, "quota-backend-bytes");
+    check_setting(self, "quota-backend-bytes");
     for (size_t i = 0; fullest && i < fullest->n_settings; i++)
-        judge_setting(self, fullest->settings[i]->flag);
+        check_setting(self, fullest->settings[i]->flag);
     const char *versions = difference(self, version_of, NULL);
     if (versions)
         review_say(self, FINDING_WARN, "version", "versions", versions,
@@ -328,9 +328,9 @@ const char *judge_agreement(const struct review *self)
     const char *releases = difference(self, release_of, NULL);
     if (releases)
         review_say(self, FINDING_WARN, "version", "Coracle", releases, "Finish the upgrade.");
-    if (!judge_histories(self))
-        judge_newest(self);
-    judge_gaps(self);
+    if (!check_histories(self))
+        check_newest(self);
+    check_gaps(self);
     return member_count > 1 ? TEXT(self, "%zu members have the same settings", member_count)
            : member_count   ? "there is one member"
                             : NULL;

@@ -1,5 +1,5 @@
 /* Who reaches whom. Members that fail at one URL in the same way share a line. */
-#include "doctor/judge_internal.h"
+#include "doctor/check_internal.h"
 
 #include "base/url.h"
 #include "io/address.h"
@@ -28,11 +28,11 @@ static bool parse(const struct review *self, const char *text, struct url *ret_u
     return err_ok(url_parse(self->arena, bytes_str(text), ret_url, &unused));
 }
 
-static const Doctorpb__Link *link_to(const Doctorpb__Chart *chart, const char *url)
+static const Doctorpb__Link *link_to(const Doctorpb__Chart *report, const char *url)
 {
-    for (size_t i = 0; i < chart->n_links; i++)
-        if (strcmp(chart->links[i]->url, url) == 0)
-            return chart->links[i];
+    for (size_t i = 0; i < report->n_links; i++)
+        if (strcmp(report->links[i]->url, url) == 0)
+            return report->links[i];
     return NULL;
 }
 
@@ -40,7 +40,7 @@ static bool reaches_peer_port(const Doctorpb__Chart *from, const Doctorpb__Chart
 {
     for (size_t i = 0; i < from->n_links; i++)
         if (from->links[i]->is_peer && from->links[i]->outcome == OPEN &&
-            chart_is_target(to, from->links[i]))
+            report_is_target(to, from->links[i]))
             return true;
     return false;
 }
@@ -52,39 +52,39 @@ static bool reaches_peer_port(const Doctorpb__Chart *from, const Doctorpb__Chart
 static bool counts(const struct review *self, const Doctorpb__Chart *from,
                    const Doctorpb__Link *link)
 {
-    if (!chart_is_target(from, link))
+    if (!report_is_target(from, link))
         return true;
-    for (size_t i = 0; i < self->charts->count; i++)
-        if (self->charts->items[i] != from && link_to(self->charts->items[i], link->url))
+    for (size_t i = 0; i < self->reports->count; i++)
+        if (self->reports->items[i] != from && link_to(self->reports->items[i], link->url))
             return false;
     return true;
 }
 
-/* False if an earlier chart has the same fault, and has told it. */
+/* False if an earlier report has the same fault, and has named it. */
 static bool gather(const struct review *self, struct fault *fault)
 {
     const Doctorpb__Link *first = fault->link;
     fault->way_back_works = fault->target && first->is_peer;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        const Doctorpb__Link *link = link_to(chart, first->url);
-        if (!link || !counts(self, chart, link))
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        const Doctorpb__Link *link = link_to(report, first->url);
+        if (!link || !counts(self, report, link))
             continue;
         if (link->outcome == OPEN)
-            fault->reached_by = judge_list(self, fault->reached_by, chart->name);
+            fault->reached_by = check_list(self, fault->reached_by, report->name);
         if (link->outcome != first->outcome || strcmp(link->detail, first->detail) != 0)
             continue;
-        if (!fault->sources && chart != fault->from)
+        if (!fault->sources && report != fault->from)
             return false;
-        fault->sources = judge_list(self, fault->sources, chart->name);
-        fault->way_back_works = fault->way_back_works && reaches_peer_port(fault->target, chart);
+        fault->sources = check_list(self, fault->sources, report->name);
+        fault->way_back_works = fault->way_back_works && reaches_peer_port(fault->target, report);
     }
     return true;
 }
 
 static bool has_never_started(const struct review *self, const Doctorpb__Link *link)
 {
-    const Doctorpb__Chart *cluster = charts_authority(self->charts);
+    const Doctorpb__Chart *cluster = reports_authority(self->reports);
     for (size_t i = 0; cluster && i < cluster->n_members; i++)
         if (cluster->members[i]->id == link->member_id)
             return !cluster->members[i]->name[0];
@@ -97,7 +97,7 @@ static bool is_too_early(const struct review *self, const struct fault *fault)
     const struct host_facts *host = self->host;
     return fault->link->outcome == DOCTORPB__OUTCOME__REFUSED && !fault->target && host &&
            !host->has_waited && host->planned && !host->planned->has_data && !host->running &&
-           !charts_authority(self->charts);
+           !reports_authority(self->reports);
 }
 
 static const char *firewall_remedy(const struct review *self, const struct fault *fault)
@@ -158,7 +158,7 @@ static bool hears_no_peer(const Doctorpb__Chart *from)
     bool has_several = false;
     for (size_t i = 0; i < from->n_links; i++) {
         const Doctorpb__Link *link = from->links[i];
-        if (!link->is_peer || chart_is_target(from, link))
+        if (!link->is_peer || report_is_target(from, link))
             continue;
         if (link->outcome == OPEN)
             return false;
@@ -246,13 +246,13 @@ static enum finding_level level_of(const struct review *self, const struct fault
     const Doctorpb__Link *link = fault->link;
     if (link->outcome >= DOCTORPB__OUTCOME__UNTRIED)
         return FINDING_UNKNOWN;
-    if (chart_is_target(fault->from, link))
+    if (report_is_target(fault->from, link))
         return FINDING_WARN;
     if (link->is_peer)
         return fault->target && reaches_peer_port(fault->from, fault->target) ? FINDING_WARN
                                                                               : FINDING_FAIL;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Link *other = link_to(self->charts->items[i], link->url);
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Link *other = link_to(self->reports->items[i], link->url);
         if (other && other->is_given && other->outcome == link->outcome)
             return FINDING_FAIL;
     }
@@ -283,10 +283,11 @@ static bool is_own_absence(const struct review *self, const struct fault *fault)
            strcmp(fault->target->name, host->name) == 0;
 }
 
-static void judge_failed_link(const struct review *self, const Doctorpb__Chart *from,
+static void check_failed_link(const struct review *self, const Doctorpb__Chart *from,
                               const Doctorpb__Link *link)
 {
-    struct fault fault = {.link = link, .from = from, .target = charts_target(self->charts, link)};
+    struct fault fault = {
+        .link = link, .from = from, .target = reports_target(self->reports, link)};
     struct url url;
     if (!gather(self, &fault) || !fault.sources || repeats_peer_fault(&fault) ||
         is_own_absence(self, &fault))
@@ -316,7 +317,7 @@ static void judge_failed_link(const struct review *self, const Doctorpb__Chart *
 static bool is_other_address(const struct url *listen, const struct url *advertised)
 {
     struct io_address a, b;
-    return chart_url_scope(listen->text) == CHART_SCOPE_NETWORK &&
+    return report_url_scope(listen->text) == REPORT_SCOPE_NETWORK &&
            err_ok(io_address_parse(listen->host, 0, &a)) &&
            err_ok(io_address_parse(advertised->host, 0, &b)) && !io_address_equal(&a, &b);
 }
@@ -334,8 +335,8 @@ static const char *listener_fault(const struct review *self, const struct url *a
         struct url url;
         if (!parse(self, listen_urls[i], &url) || url.port != advertised->port)
             continue;
-        size_t fault = chart_url_scope(url.text) == CHART_SCOPE_OWN_HOST &&
-                               chart_url_scope(advertised->text) == CHART_SCOPE_NETWORK
+        size_t fault = report_url_scope(url.text) == REPORT_SCOPE_OWN_HOST &&
+                               report_url_scope(advertised->text) == REPORT_SCOPE_NETWORK
                            ? 1
                        : is_other_address(&url, advertised) ? 2
                                                             : 3;
@@ -348,7 +349,7 @@ static const char *listener_fault(const struct review *self, const struct url *a
 
 /* A relay or a container's port may stand between the two URLs. So a difference is a fault only
  * while nobody gets through. */
-static void judge_listener(const struct review *self, const Doctorpb__Chart *chart,
+static void check_listener(const struct review *self, const Doctorpb__Chart *report,
                            const char *text, bool is_peer)
 {
     struct url url;
@@ -356,11 +357,11 @@ static void judge_listener(const struct review *self, const Doctorpb__Chart *cha
         return;
     const char *fault =
         is_peer
-            ? listener_fault(self, &url, chart->listen_peer_urls, chart->n_listen_peer_urls)
-            : listener_fault(self, &url, chart->listen_client_urls, chart->n_listen_client_urls);
+            ? listener_fault(self, &url, report->listen_peer_urls, report->n_listen_peer_urls)
+            : listener_fault(self, &url, report->listen_client_urls, report->n_listen_client_urls);
     bool has_failed = false;
-    for (size_t i = 0; fault && i < self->charts->count; i++) {
-        const Doctorpb__Chart *from = self->charts->items[i];
+    for (size_t i = 0; fault && i < self->reports->count; i++) {
+        const Doctorpb__Chart *from = self->reports->items[i];
         const Doctorpb__Link *link = link_to(from, text);
         if (!link || !counts(self, from, link))
             continue;
@@ -371,7 +372,7 @@ static void judge_listener(const struct review *self, const Doctorpb__Chart *cha
         has_failed |= link->outcome != OPEN;
     }
     if (fault)
-        review_say(self, has_failed ? FINDING_FAIL : FINDING_WARN, "listener", chart->name,
+        review_say(self, has_failed ? FINDING_FAIL : FINDING_WARN, "listener", report->name,
                    TEXT(self, "advertises %s, and %s", text, fault),
                    TEXT(self, "Put this URL into --listen-%s-urls.", is_peer ? "peer" : "client"));
 }
@@ -379,46 +380,46 @@ static void judge_listener(const struct review *self, const Doctorpb__Chart *cha
 /* ── Addresses ──────────────────────────────────────────────────────────────────────────────── */
 
 /* --initial-advertise-peer-urls does not change the member list after the first start. */
-static void judge_moved(const struct review *self, const Doctorpb__Chart *chart)
+static void check_moved(const struct review *self, const Doctorpb__Chart *report)
 {
-    if (chart->kind != DOCTORPB__KIND__MEMBER || chart_find_listed(chart, chart))
+    if (report->kind != DOCTORPB__KIND__MEMBER || report_find_listed(report, report))
         return;
-    for (size_t i = 0; i < chart->n_links && chart->n_peer_urls; i++) {
-        const Doctorpb__Link *link = chart->links[i];
-        if (link->is_peer && link->member_id == chart->member_id && link->outcome != OPEN)
-            review_say(self, FINDING_FAIL, "moved", chart->name,
-                       TEXT(self, "advertises %s, and the member list has %s", chart->peer_urls[0],
+    for (size_t i = 0; i < report->n_links && report->n_peer_urls; i++) {
+        const Doctorpb__Link *link = report->links[i];
+        if (link->is_peer && link->member_id == report->member_id && link->outcome != OPEN)
+            review_say(self, FINDING_FAIL, "moved", report->name,
+                       TEXT(self, "advertises %s, and the member list has %s", report->peer_urls[0],
                             link->url),
                        TEXT(self, "Run `etcdctl member update %" PRIx64 " --peer-urls URL`.",
-                            chart->member_id));
+                            report->member_id));
     }
 }
 
-static size_t judge_links(const struct review *self, const Doctorpb__Chart *chart)
+static size_t check_links(const struct review *self, const Doctorpb__Chart *report)
 {
     size_t open_count = 0;
-    for (size_t i = 0; i < chart->n_links; i++) {
-        const Doctorpb__Link *link = chart->links[i];
+    for (size_t i = 0; i < report->n_links; i++) {
+        const Doctorpb__Link *link = report->links[i];
         if (link->usurper[0])
             review_say(self, FINDING_FAIL, "wrong-member", link->url,
                        TEXT(self, "should be %s, and another member answers, named %s", link->name,
                             link->usurper),
                        "Give that host its own --name, address and data directory.");
-        if (!counts(self, chart, link))
+        if (!counts(self, report, link))
             continue;
         if (link->outcome == OPEN)
             open_count++;
         else
-            judge_failed_link(self, chart, link);
+            check_failed_link(self, report, link);
     }
     return open_count;
 }
 
-static void judge_own_ports(const struct review *self, const struct host_facts *host)
+static void check_own_ports(const struct review *self, const struct host_facts *host)
 {
     /* The settings come first, so a failure so far may be one of the start. */
     bool should_start = !findings_have_failure(self->out) && !host->blocked_path;
-    judge_busy_port(self);
+    check_busy_port(self);
     if (!host->busy_port && host->planned && host->planned->has_data && !host->running &&
         !host->is_log_locked)
         review_say(self, host->has_waited ? FINDING_WARN : FINDING_FAIL, "stopped", host->name,
@@ -433,29 +434,29 @@ static void say_unexamined(const struct review *self, const char *names)
                "no report on these links", review_next_step(self, names));
 }
 
-const char *judge_ports(const struct review *self)
+const char *check_ports(const struct review *self)
 {
     size_t open_count = 0;
     const char *unexamined = NULL;
     if (self->host)
-        judge_own_ports(self, self->host);
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        judge_moved(self, chart);
-        for (size_t u = 0; u < chart->n_peer_urls; u++)
-            judge_listener(self, chart, chart->peer_urls[u], true);
-        for (size_t u = 0; u < chart->n_client_urls; u++)
-            judge_listener(self, chart, chart->client_urls[u], false);
+        check_own_ports(self, self->host);
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        check_moved(self, report);
+        for (size_t u = 0; u < report->n_peer_urls; u++)
+            check_listener(self, report, report->peer_urls[u], true);
+        for (size_t u = 0; u < report->n_client_urls; u++)
+            check_listener(self, report, report->client_urls[u], false);
     }
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        open_count += judge_links(self, chart);
-        if (!chart->is_examined && review_is_own_host(self, chart->name))
-            say_unexamined(self, chart->name);
-        else if (!chart->is_examined)
-            unexamined = judge_list(self, unexamined, chart->name);
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        open_count += check_links(self, report);
+        if (!report->is_examined && review_is_own_host(self, report->name))
+            say_unexamined(self, report->name);
+        else if (!report->is_examined)
+            unexamined = check_list(self, unexamined, report->name);
     }
     if (unexamined)
         say_unexamined(self, unexamined);
-    return open_count ? TEXT(self, "%s open", judge_count(self, open_count, "link")) : NULL;
+    return open_count ? TEXT(self, "%s open", check_count(self, open_count, "link")) : NULL;
 }

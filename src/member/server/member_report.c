@@ -1,4 +1,4 @@
-#include "server/member_chart.h"
+#include "server/member_report.h"
 
 #include "api/inspect.h"
 #include "api/maintenance.h"
@@ -42,10 +42,10 @@ static char *fingerprint(struct arena *arena, struct bytes what)
 static void add_setting(Doctorpb__Chart *self, struct arena *arena, const char *flag,
                         const char *value)
 {
-    Doctorpb__Setting *setting = CHART_NEW(arena, Setting, setting);
-    setting->flag = chart_text(arena, flag);
-    setting->value = chart_text(arena, value);
-    CHART_ADD(arena, self, settings, setting);
+    Doctorpb__Setting *setting = REPORT_NEW(arena, Setting, setting);
+    setting->flag = report_text(arena, flag);
+    setting->value = report_text(arena, value);
+    REPORT_ADD(arena, self, settings, setting);
 }
 
 /* A shared secret has no fingerprint here, because a weak one could be guessed from it. */
@@ -101,7 +101,7 @@ static char **texts_of(const struct url_list *urls, struct arena *arena, size_t 
     size_t count = urls->count < URLS_MAX ? urls->count : URLS_MAX;
     char **texts = ARENA_ARRAY(arena, char *, count);
     for (size_t i = 0; i < count; i++)
-        texts[i] = chart_text(arena, urls->items[i].text);
+        texts[i] = report_text(arena, urls->items[i].text);
     *ret_count = count;
     return texts;
 }
@@ -116,17 +116,17 @@ static void add_urls(Doctorpb__Chart *self, const struct config *config, struct 
     size_t count;
     char **http = texts_of(&config->listen_client_http_urls, arena, &count);
     for (size_t i = 0; i < count; i++)
-        CHART_ADD(arena, self, listen_client_urls, http[i]);
+        REPORT_ADD(arena, self, listen_client_urls, http[i]);
 }
 
-void member_chart_add_certificate(Doctorpb__Chart *self, const char *flag, struct tls_expiry expiry,
-                                  struct arena *arena)
+void member_report_add_certificate(Doctorpb__Chart *self, const char *flag,
+                                   struct tls_expiry expiry, struct arena *arena)
 {
-    Doctorpb__Certificate *certificate = CHART_NEW(arena, Certificate, certificate);
-    certificate->flag = chart_text(arena, flag);
+    Doctorpb__Certificate *certificate = REPORT_NEW(arena, Certificate, certificate);
+    certificate->flag = report_text(arena, flag);
     certificate->seconds_left = expiry.at_s - time(NULL);
     certificate->notice_seconds = expiry.notice_s;
-    CHART_ADD(arena, self, certificates, certificate);
+    REPORT_ADD(arena, self, certificates, certificate);
 }
 
 static void add_certificates(Doctorpb__Chart *self, struct arena *arena)
@@ -138,7 +138,7 @@ static void add_certificates(Doctorpb__Chart *self, struct arena *arena)
         for (enum tls_expiry_kind kind = 0; kind < TLS_EXPIRY_REMOTE; kind++) {
             struct tls_expiry expiry;
             if (tls_expiry_get(side, kind, &expiry))
-                member_chart_add_certificate(self, flags[side][kind], expiry, arena);
+                member_report_add_certificate(self, flags[side][kind], expiry, arena);
         }
     }
 }
@@ -156,7 +156,7 @@ static Doctorpb__Access *access_of(const struct member_tls *tls, enum tls_side s
                                    struct str_list names, struct str_list hosts,
                                    struct arena *arena)
 {
-    Doctorpb__Access *access = CHART_NEW(arena, Access, access);
+    Doctorpb__Access *access = REPORT_NEW(arena, Access, access);
     struct tls_context *context = tls_monitor_context(tls->sides[side]);
     access->demands_certificate = tls->demands_certificate[side];
     if (!access->demands_certificate || !context)
@@ -171,15 +171,15 @@ static Doctorpb__Access *access_of(const struct member_tls *tls, enum tls_side s
     return access;
 }
 
-Doctorpb__Chart *member_chart_new_brief(const struct config *config, const struct member_tls *tls,
-                                        struct arena *arena)
+Doctorpb__Chart *member_report_new_brief(const struct config *config, const struct member_tls *tls,
+                                         struct arena *arena)
 {
-    Doctorpb__Chart *self = CHART_NEW(arena, Chart, chart);
+    Doctorpb__Chart *self = REPORT_NEW(arena, Chart, chart);
     int64_t period_ns = 0, revisions = 0;
     const char *unused;
     (void)config_compaction(config, arena, &period_ns, &revisions, &unused);
     self->has_endless_retention = period_ns >= ENDLESS_PERIOD_NS || revisions >= ENDLESS_REVISIONS;
-    self->name = chart_text(arena, config->name);
+    self->name = report_text(arena, config->name);
     self->quota_bytes = config_quota_bytes(config) < 0 ? -1 : config_quota_bytes(config);
     self->idle_guards = tls->idle_guards.count;
     self->refuses_tls_files = tls_monitor_refuses_files();
@@ -189,17 +189,17 @@ Doctorpb__Chart *member_chart_new_brief(const struct config *config, const struc
     return self;
 }
 
-Doctorpb__Chart *member_chart_new(const struct config *config, const struct jwt *jwt,
-                                  const struct member_tls *tls, struct arena *arena)
+Doctorpb__Chart *member_report_new(const struct config *config, const struct jwt *jwt,
+                                   const struct member_tls *tls, struct arena *arena)
 {
-    Doctorpb__Chart *self = member_chart_new_brief(config, tls, arena);
+    Doctorpb__Chart *self = member_report_new_brief(config, tls, arena);
     struct cluster_list list;
     const char *unused;
-    self->version = chart_text(arena, ETCD_VERSION);
-    self->release = chart_text(arena, release_version());
+    self->version = report_text(arena, ETCD_VERSION);
+    self->release = report_text(arena, release_version());
     if (!config->join.count &&
         err_ok(cluster_list_parse(arena, config->initial_cluster, &list, &unused)))
-        self->initial_cluster = chart_text(arena, cluster_list_text(arena, &list));
+        self->initial_cluster = report_text(arena, cluster_list_text(arena, &list));
     self->token_fingerprint = fingerprint(arena, bytes_str(config->initial_cluster_token));
     self->joins = config->join.count || strcmp(config->initial_cluster_state, "existing") == 0;
     self->skips_syncs = config->unsafe_no_fsync;
@@ -217,7 +217,7 @@ Doctorpb__Chart *member_chart_new(const struct config *config, const struct jwt 
 
 static Doctorpb__Syncs *syncs_of(const struct metric *histogram, struct arena *arena)
 {
-    Doctorpb__Syncs *syncs = CHART_NEW(arena, Syncs, syncs);
+    Doctorpb__Syncs *syncs = REPORT_NEW(arena, Syncs, syncs);
     syncs->slow_ms = MEMBER_SYNC_SLOW_MS;
     const struct metric_reading reading = metric_read(histogram);
     syncs->count = reading.count;
@@ -256,8 +256,8 @@ static void add_observations(Doctorpb__Chart *self, struct arena *arena)
     }
 }
 
-void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *view,
-                           struct arena *arena)
+void member_report_add_view(Doctorpb__Chart *self, const struct replica_view *view,
+                            struct arena *arena)
 {
     self->member_id = view->member_id;
     self->cluster_id = view->cluster_id;
@@ -268,17 +268,17 @@ void member_chart_add_view(Doctorpb__Chart *self, const struct replica_view *vie
     self->revision = view->mvcc->revision;
     self->compact_revision = view->mvcc->compact_revision;
     self->shared_revision = inspect_shared_revision(view->mvcc->revision);
-    self->condition = chart_text(arena, troubles_condition(view->troubles));
+    self->condition = report_text(arena, troubles_condition(view->troubles));
     self->used_bytes = view->size_in_use_bytes;
     self->live_bytes = view->space.live_key_bytes + view->space.live_other_bytes;
     self->repair_bytes = view->members->count > 1 ? repair_disk_need(view) : 0;
     self->pinned_bytes = view->space.pinned_bytes;
     self->is_never_compacted &= view->mvcc->compact_revision <= 0;
-    chart_add_members(self, arena, view->members->members, view->members->count);
+    report_add_members(self, arena, view->members->members, view->members->count);
     for (size_t i = 0; i < view->alarms->count && i < MEMBERS_MAX; i++) {
         char text[ALARM_TEXT_BYTES];
-        CHART_ADD(arena, self, alarms,
-                  chart_text(arena, alarm_text(view->alarms->items[i].type, text)));
+        REPORT_ADD(arena, self, alarms,
+                   report_text(arena, alarm_text(view->alarms->items[i].type, text)));
     }
     add_syncs(self, arena);
     problems_add_own(self, view->troubles, arena);
@@ -294,16 +294,17 @@ static void add_disk(Doctorpb__Chart *self, const char *flag, const char *path, 
     struct io_disk facts;
     if (io_disk_of_path(path, &facts).code)
         return;
-    Doctorpb__Disk *disk = CHART_NEW(arena, Disk, disk);
-    disk->flag = chart_text(arena, flag);
+    Doctorpb__Disk *disk = REPORT_NEW(arena, Disk, disk);
+    disk->flag = report_text(arena, flag);
     disk->type = facts.type;
     disk->free_bytes = facts.free_bytes;
     disk->inodes = facts.inodes;
     disk->free_inodes = facts.inodes ? facts.free_inodes : 0;
-    CHART_ADD(arena, self, disks, disk);
+    REPORT_ADD(arena, self, disks, disk);
 }
 
-void member_chart_add_disks(Doctorpb__Chart *self, const struct config *config, struct arena *arena)
+void member_report_add_disks(Doctorpb__Chart *self, const struct config *config,
+                             struct arena *arena)
 {
     add_disk(self, "data-dir", config->data_dir, arena);
     if (config->wal_dir[0])

@@ -1,24 +1,24 @@
 /* Whether this host's member would start, and whether that start would do harm. */
-#include "doctor/judge_internal.h"
+#include "doctor/check_internal.h"
 
 #include "cli/version.h"
 
 /* A voter's start asks nobody, because the flag means that the others are lost. */
-static void judge_force(const struct review *self, const struct host_facts *host)
+static void check_force(const struct review *self, const struct host_facts *host)
 {
-    const Doctorpb__Chart *list = charts_authority(self->charts);
+    const Doctorpb__Chart *list = reports_authority(self->reports);
     const char *others = NULL;
     size_t voters = 0, running = 0;
     for (size_t i = 0; list && i < list->n_members; i++) {
-        const Doctorpb__Link link = chart_link_to(list->members[i], self->arena);
-        const Doctorpb__Chart *chart = charts_target(self->charts, &link);
-        bool is_own = chart_is_target(host->planned, &link), runs = chart && chart_runs(chart);
+        const Doctorpb__Link link = report_link_to(list->members[i], self->arena);
+        const Doctorpb__Chart *report = reports_target(self->reports, &link);
+        bool is_own = report_is_target(host->planned, &link), runs = report && report_runs(report);
         if (list->members[i]->is_learner)
             continue;
         voters++;
         running += runs || is_own;
         if (runs && !is_own)
-            others = judge_list(self, others, chart->name);
+            others = check_list(self, others, report->name);
     }
     if (others && running > voters / 2)
         review_say(self, FINDING_FAIL, "force-new-cluster", host->name,
@@ -29,7 +29,7 @@ static void judge_force(const struct review *self, const struct host_facts *host
                    "Remove the setting.");
 }
 
-void judge_start(const struct review *self)
+void check_start(const struct review *self)
 {
     const struct host_facts *host = self->host;
     for (size_t i = 0; i < host->start.count; i++) {
@@ -40,9 +40,9 @@ void judge_start(const struct review *self)
     }
     if (!host->planned)
         return;
-    judge_opening(self);
+    check_opening(self);
     if (host->planned->has_data && host->planned->forces_new_cluster)
-        judge_force(self, host);
+        check_force(self, host);
     if (!host->planned->has_data && host->running)
         review_say(self, FINDING_FAIL, "lost-data", host->name,
                    "runs, and the settings name an empty data directory",
@@ -51,19 +51,19 @@ void judge_start(const struct review *self)
 
 /* Only a rolling upgrade fails: this member serves with another program, beside a member that is
  * too old and serves too. Anything else may be a recovery, which must never wait for an upgrade. */
-void judge_upgrade_path(const struct review *self)
+void check_upgrade_path(const struct review *self)
 {
     const struct host_facts *host = self->host;
     const Doctorpb__Chart *own = host->running;
     const char *names = NULL;
     bool old_one_serves = false;
-    for (size_t i = 0; host->planned && i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        if (chart->kind != DOCTORPB__KIND__MEMBER || review_is_own_host(self, chart->name) ||
-            strverscmp(chart->release, coracle_oldest_peer) >= 0)
+    for (size_t i = 0; host->planned && i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        if (report->kind != DOCTORPB__KIND__MEMBER || review_is_own_host(self, report->name) ||
+            strverscmp(report->release, coracle_oldest_peer) >= 0)
             continue;
-        names = judge_list(self, names, chart->name);
-        old_one_serves |= !chart->is_leaderless;
+        names = check_list(self, names, report->name);
+        old_one_serves |= !report->is_leaderless;
     }
     if (!names)
         return;
@@ -82,7 +82,7 @@ void judge_upgrade_path(const struct review *self)
               : "That mix is not tested, so upgrade those members too.");
 }
 
-void judge_busy_port(const struct review *self)
+void check_busy_port(const struct review *self)
 {
     if (self->host->busy_port)
         review_say(self, FINDING_FAIL, "port-in-use", self->host->name,
@@ -90,7 +90,7 @@ void judge_busy_port(const struct review *self)
                    "Find the process with `ss -tlnp`.");
 }
 
-void judge_owner(const struct review *self)
+void check_owner(const struct review *self)
 {
     const struct host_facts *host = self->host;
     if (host->blocked_path)
@@ -101,14 +101,14 @@ void judge_owner(const struct review *self)
 }
 
 /* Old connections outlive a certificate, and etcd 3.3 accepts certificates that we refuse. */
-void judge_handshakes(const struct review *self)
+void check_handshakes(const struct review *self)
 {
     const Doctorpb__Chart *planned = self->host->planned;
     const Doctorpb__Link *refused = NULL;
     bool reaches_one = false;
     for (size_t i = 0; planned && planned->has_data && i < planned->n_links; i++) {
         const Doctorpb__Link *link = planned->links[i];
-        if (chart_is_target(planned, link))
+        if (report_is_target(planned, link))
             continue;
         reaches_one |= link->outcome == DOCTORPB__OUTCOME__OPEN;
         if (link->outcome == DOCTORPB__OUTCOME__TLS)

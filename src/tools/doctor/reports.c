@@ -1,4 +1,4 @@
-#include "doctor/charts.h"
+#include "doctor/reports.h"
 
 #include "state/origin.h"
 
@@ -23,33 +23,33 @@ static int worth(const Doctorpb__Chart *self)
            (self->n_members > 0);
 }
 
-Doctorpb__Chart *charts_add(struct charts *self, Doctorpb__Chart *chart)
+Doctorpb__Chart *reports_add(struct reports *self, Doctorpb__Chart *report)
 {
-    if (!chart_is_bounded(chart))
+    if (!report_is_bounded(report))
         return NULL;
     for (size_t i = 0; i < self->count; i++) {
-        if (!is_same_member(self->items[i], chart))
+        if (!is_same_member(self->items[i], report))
             continue;
-        if (worth(chart) > worth(self->items[i]))
-            self->items[i] = chart;
+        if (worth(report) > worth(self->items[i]))
+            self->items[i] = report;
         return self->items[i];
     }
-    if (self->count == CHARTS_MAX)
+    if (self->count == REPORTS_MAX)
         return NULL;
     size_t at = self->count++;
-    for (; at > 0 && strcmp(self->items[at - 1]->name, chart->name) > 0; at--)
+    for (; at > 0 && strcmp(self->items[at - 1]->name, report->name) > 0; at--)
         self->items[at] = self->items[at - 1];
-    self->items[at] = chart;
-    return chart;
+    self->items[at] = report;
+    return report;
 }
 
-bool chart_runs(const Doctorpb__Chart *self)
+bool report_runs(const Doctorpb__Chart *self)
 {
     return self->kind == DOCTORPB__KIND__MEMBER || self->kind == DOCTORPB__KIND__OTHER;
 }
 
 /* A member that was just added has no name in the list, and its stand-in does not know its ID. */
-bool chart_is_target(const Doctorpb__Chart *self, const Doctorpb__Link *link)
+bool report_is_target(const Doctorpb__Chart *self, const Doctorpb__Link *link)
 {
     if (self->kind == DOCTORPB__KIND__CLIENT)
         return false;
@@ -60,17 +60,18 @@ bool chart_is_target(const Doctorpb__Chart *self, const Doctorpb__Link *link)
            (link->name[0] && strcmp(link->name, self->name) == 0);
 }
 
-Doctorpb__Link chart_link_to(const Doctorpb__Member *member, struct arena *arena)
+Doctorpb__Link report_link_to(const Doctorpb__Member *member, struct arena *arena)
 {
     Doctorpb__Link link = DOCTORPB__LINK__INIT;
     link.member_id = member->id;
-    link.name = chart_member_name(member, arena);
+    link.name = report_member_name(member, arena);
     if (member->n_peer_urls)
         link.url = member->peer_urls[0];
     return link;
 }
 
-const Doctorpb__Member *chart_find_listed(const Doctorpb__Chart *self, const Doctorpb__Chart *other)
+const Doctorpb__Member *report_find_listed(const Doctorpb__Chart *self,
+                                           const Doctorpb__Chart *other)
 {
     for (size_t m = 0; m < self->n_members; m++)
         for (size_t i = 0; i < self->members[m]->n_peer_urls; i++)
@@ -80,22 +81,22 @@ const Doctorpb__Member *chart_find_listed(const Doctorpb__Chart *self, const Doc
     return NULL;
 }
 
-Doctorpb__Chart *charts_target(const struct charts *self, const Doctorpb__Link *link)
+Doctorpb__Chart *reports_target(const struct reports *self, const Doctorpb__Link *link)
 {
     for (size_t i = 0; i < self->count; i++)
-        if (chart_is_target(self->items[i], link))
+        if (report_is_target(self->items[i], link))
             return self->items[i];
     return NULL;
 }
 
-const Doctorpb__Chart *charts_authority(const struct charts *self)
+const Doctorpb__Chart *reports_authority(const struct reports *self)
 {
     const Doctorpb__Chart *best = NULL;
     for (size_t i = 0; i < self->count; i++) {
-        const Doctorpb__Chart *chart = self->items[i];
-        if (chart_runs(chart) && chart->n_members &&
-            (!best || (best->is_leaderless && !chart->is_leaderless)))
-            best = chart;
+        const Doctorpb__Chart *report = self->items[i];
+        if (report_runs(report) && report->n_members &&
+            (!best || (best->is_leaderless && !report->is_leaderless)))
+            best = report;
     }
     return best;
 }

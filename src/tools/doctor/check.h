@@ -2,8 +2,8 @@
  * Thread: any.  Owns: nothing. */
 #pragma once
 
-#include "doctor/charts.h"
 #include "doctor/findings.h"
+#include "doctor/reports.h"
 
 enum host_clock { HOST_CLOCK_UNKNOWN, HOST_CLOCK_SYNCHRONISED, HOST_CLOCK_ADRIFT };
 
@@ -22,7 +22,7 @@ struct host_folder {
     int64_t age_s;
 };
 
-/* What only `etcd doctor` can know: the facts of its own host that no chart has. A text is NULL if
+/* What only `etcd doctor` can know: the facts of its own host that no report has. A text is NULL if
  * there is nothing to say. */
 struct host_facts {
     const char *name;
@@ -52,10 +52,11 @@ struct host_facts {
 const char *doctor_age_text(int64_t age_s, struct arena *arena);
 const char *host_folder_text(const struct host_folder *self, struct arena *arena);
 
-/* Adds findings, subject by subject, and one `ok` for each subject that has none. Charts must have
- * come through charts_add. host is NULL for `etcdctl doctor`. */
-void doctor_judge(const struct charts *charts, const struct host_facts *host, struct findings *out);
+/* Adds findings, subject by subject, and one `ok` for each subject that has none. Reports must have
+ * come through reports_add. host is NULL for `etcdctl doctor`. */
+void doctor_check(const struct reports *reports, const struct host_facts *host,
+                  struct findings *out);
 /* Only what decides whether this program may take the member's place. A sick cluster does not,
  * because the new program may be its cure. */
-void doctor_judge_preflight(const struct charts *charts, const struct host_facts *host,
+void doctor_check_preflight(const struct reports *reports, const struct host_facts *host,
                             struct findings *out);

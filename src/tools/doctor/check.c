@@ -1,4 +1,4 @@
-#include "doctor/judge_internal.h"
+#include "doctor/check_internal.h"
 
 #include "base/array.h"
 #include "base/size.h"
@@ -9,9 +9,9 @@
 static const struct {
     const char *name;
     const char *(*run)(const struct review *self);
-} subjects[] = {{"settings", judge_settings},   {"ports", judge_ports},
-                {"agreement", judge_agreement}, {"clocks", judge_clocks},
-                {"disk", judge_disk},           {"upkeep", judge_upkeep}};
+} subjects[] = {{"settings", check_settings},   {"ports", check_ports},
+                {"agreement", check_agreement}, {"clocks", check_clocks},
+                {"disk", check_disk},           {"upkeep", check_upkeep}};
 
 const char *doctor_age_text(int64_t age_s, struct arena *arena)
 {
@@ -35,12 +35,13 @@ const char *host_folder_text(const struct host_folder *self, struct arena *arena
                         doctor_age_text(self->age_s, arena));
 }
 
-void doctor_judge(const struct charts *charts, const struct host_facts *host, struct findings *out)
+void doctor_check(const struct reports *reports, const struct host_facts *host,
+                  struct findings *out)
 {
-    struct charts listed = *charts;
+    struct reports listed = *reports;
     for (size_t i = 0; i < listed.count; i++)
         listed.items[i] = adapter_list_problems(listed.items[i], out->arena);
-    const struct review self = {.charts = &listed, .host = host, .out = out, .arena = out->arena};
+    const struct review self = {.reports = &listed, .host = host, .out = out, .arena = out->arena};
     for (size_t i = 0; i < COUNT(subjects); i++) {
         size_t before = out->count;
         const char *name = subjects[i].name, *sound = subjects[i].run(&self);
@@ -57,15 +58,15 @@ void doctor_judge(const struct charts *charts, const struct host_facts *host, st
     }
 }
 
-void doctor_judge_preflight(const struct charts *charts, const struct host_facts *host,
+void doctor_check_preflight(const struct reports *reports, const struct host_facts *host,
                             struct findings *out)
 {
-    const struct review self = {charts, host, out, out->arena, .is_preflight = true};
-    judge_start(&self);
-    judge_upgrade_path(&self);
-    judge_busy_port(&self);
-    judge_owner(&self);
-    judge_handshakes(&self);
+    const struct review self = {reports, host, out, out->arena, .is_preflight = true};
+    check_start(&self);
+    check_upgrade_path(&self);
+    check_busy_port(&self);
+    check_owner(&self);
+    check_handshakes(&self);
     if (host->plan && !findings_have_failure(out))
         review_say(&self, FINDING_OK, "start", host->name, host->plan, NULL);
     /* If no member runs that could be harmed, a guess must not block the package. */

@@ -1,6 +1,6 @@
 /* Each rule of the doctor, on a sound cluster of three with one thing changed. */
 #include "base/units.h"
-#include "doctor/judge.h"
+#include "doctor/check.h"
 
 #include <fnmatch.h>
 #include <linux/magic.h>
@@ -25,75 +25,75 @@ static char *url_of(unsigned number, unsigned port)
     return arena_printf(&arena, "http://10.0.0.%u:%u", number, port);
 }
 
-static void set(Doctorpb__Chart *chart, char *flag, char *value)
+static void set(Doctorpb__Chart *report, char *flag, char *value)
 {
     Doctorpb__Setting *setting = NULL;
-    for (size_t i = 0; i < chart->n_settings; i++)
-        if (strcmp(chart->settings[i]->flag, flag) == 0)
-            setting = chart->settings[i];
+    for (size_t i = 0; i < report->n_settings; i++)
+        if (strcmp(report->settings[i]->flag, flag) == 0)
+            setting = report->settings[i];
     if (!setting)
-        CHART_ADD(&arena, chart, settings, setting = CHART_NEW(&arena, Setting, setting));
+        REPORT_ADD(&arena, report, settings, setting = REPORT_NEW(&arena, Setting, setting));
     setting->flag = flag;
     setting->value = value;
 }
 
-static Doctorpb__Link *add_link(Doctorpb__Chart *chart, unsigned to, unsigned port)
+static Doctorpb__Link *add_link(Doctorpb__Chart *report, unsigned to, unsigned port)
 {
-    Doctorpb__Link *link = CHART_NEW(&arena, Link, link);
+    Doctorpb__Link *link = REPORT_NEW(&arena, Link, link);
     link->url = url_of(to, port);
     link->is_peer = port != 2379;
     link->name = arena_printf(&arena, "etcd%u", to);
     link->member_id = to;
-    CHART_ADD(&arena, chart, links, link);
+    REPORT_ADD(&arena, report, links, link);
     return link;
 }
 
-static void add_member(Doctorpb__Chart *chart, unsigned number)
+static void add_member(Doctorpb__Chart *report, unsigned number)
 {
-    Doctorpb__Member *member = CHART_NEW(&arena, Member, member);
+    Doctorpb__Member *member = REPORT_NEW(&arena, Member, member);
     member->id = number;
     member->name = arena_printf(&arena, "etcd%u", number);
-    CHART_ADD(&arena, member, peer_urls, url_of(number, 2380));
-    CHART_ADD(&arena, member, client_urls, url_of(number, 2379));
-    CHART_ADD(&arena, chart, members, member);
+    REPORT_ADD(&arena, member, peer_urls, url_of(number, 2380));
+    REPORT_ADD(&arena, member, client_urls, url_of(number, 2379));
+    REPORT_ADD(&arena, report, members, member);
 }
 
 static Doctorpb__Chart *sound_member(unsigned number)
 {
-    Doctorpb__Chart *chart = CHART_NEW(&arena, Chart, chart);
-    chart->name = arena_printf(&arena, "etcd%u", number);
-    chart->member_id = number;
-    chart->cluster_id = 7;
-    chart->version = "3.7.1";
-    chart->initial_cluster = "the list";
-    chart->token_fingerprint = "01";
-    chart->has_data = chart->is_examined = true;
-    chart->quota_bytes = 2 * GIB;
-    CHART_ADD(&arena, chart, peer_urls, url_of(number, 2380));
-    CHART_ADD(&arena, chart, listen_peer_urls, url_of(number, 2380));
-    CHART_ADD(&arena, chart, client_urls, url_of(number, 2379));
-    CHART_ADD(&arena, chart, listen_client_urls, "http://0.0.0.0:2379");
-    set(chart, "election-timeout", "1000");
-    set(chart, "auth-token", "simple");
+    Doctorpb__Chart *report = REPORT_NEW(&arena, Chart, chart);
+    report->name = arena_printf(&arena, "etcd%u", number);
+    report->member_id = number;
+    report->cluster_id = 7;
+    report->version = "3.7.1";
+    report->initial_cluster = "the list";
+    report->token_fingerprint = "01";
+    report->has_data = report->is_examined = true;
+    report->quota_bytes = 2 * GIB;
+    REPORT_ADD(&arena, report, peer_urls, url_of(number, 2380));
+    REPORT_ADD(&arena, report, listen_peer_urls, url_of(number, 2380));
+    REPORT_ADD(&arena, report, client_urls, url_of(number, 2379));
+    REPORT_ADD(&arena, report, listen_client_urls, "http://0.0.0.0:2379");
+    set(report, "election-timeout", "1000");
+    set(report, "auth-token", "simple");
     for (unsigned other = 1; other <= COUNT; other++) {
-        add_member(chart, other);
-        (void)add_link(chart, other, 2380);
-        (void)add_link(chart, other, 2379);
+        add_member(report, other);
+        (void)add_link(report, other, 2380);
+        (void)add_link(report, other, 2379);
     }
-    CHART_ADD(&arena, chart, disks, CHART_NEW(&arena, Disk, disk));
-    *chart->disks[0] =
-        (Doctorpb__Disk){chart->disks[0]->base, "data-dir", EXT4_SUPER_MAGIC, 9 * GIB};
-    chart->syncs = CHART_NEW(&arena, Syncs, syncs);
-    chart->syncs->count = 1000;
-    chart->syncs->slow_ms = 16;
-    return chart;
+    REPORT_ADD(&arena, report, disks, REPORT_NEW(&arena, Disk, disk));
+    *report->disks[0] =
+        (Doctorpb__Disk){report->disks[0]->base, "data-dir", EXT4_SUPER_MAGIC, 9 * GIB};
+    report->syncs = REPORT_NEW(&arena, Syncs, syncs);
+    report->syncs->count = 1000;
+    report->syncs->slow_ms = 16;
+    return report;
 }
 
 static int set_up(void **state)
 {
     arena_init(&arena, 4096);
     host = NULL;
-    m[0] = CHART_NEW(&arena, Chart, chart);
+    m[0] = REPORT_NEW(&arena, Chart, chart);
     m[0]->kind = DOCTORPB__KIND__CLIENT;
     m[0]->name = "etcdctl";
     m[0]->is_examined = true;
@@ -129,10 +129,10 @@ static void sit_on_host(void)
                                 .clock = HOST_CLOCK_SYNCHRONISED};
 }
 
-static void make_stand_in(Doctorpb__Chart *chart)
+static void make_stand_in(Doctorpb__Chart *report)
 {
-    chart->kind = DOCTORPB__KIND__STAND_IN;
-    chart->has_data = false;
+    report->kind = DOCTORPB__KIND__STAND_IN;
+    report->has_data = false;
 }
 
 static Doctorpb__Link *link_of(unsigned from, unsigned to, unsigned port)
@@ -155,13 +155,13 @@ static void fail_all_links(unsigned to, unsigned port, Doctorpb__Outcome outcome
 static const char *verdict(void)
 {
     static const char *const levels[] = {"ok", "unknown", "warn", "fail"};
-    struct charts charts = {0};
+    struct reports reports = {0};
     struct findings findings = {.arena = &arena};
     const char *text = "";
     for (unsigned i = 0; i <= COUNT; i++)
         if (m[i])
-            assert_non_null(charts_add(&charts, m[i]));
-    doctor_judge(&charts, host, &findings);
+            assert_non_null(reports_add(&reports, m[i]));
+    doctor_check(&reports, host, &findings);
     for (size_t i = 0; i < findings.count; i++) {
         const struct finding *f = findings.items[i];
         if (f->level != FINDING_OK)
@@ -208,7 +208,7 @@ static void nothing_known_is_not_ok(void **state)
         "unknown disk: *\nunknown upkeep: *\n");
 }
 
-static void the_checks_of_a_start_are_told(void **state)
+static void the_checks_of_a_start_are_reported(void **state)
 {
     sit_on_host();
     host->start.arena = &arena;
@@ -233,7 +233,7 @@ static void advertised_urls_must_leave_the_host(void **state)
 {
     m[2]->client_urls[0] = "http://0.0.0.0:2379";
     EXPECT("warn advertised: etcd2  tells clients to dial http://0.0.0.0:2379*\n");
-    CHART_ADD(&arena, m[2], client_urls, url_of(2, 2379));
+    REPORT_ADD(&arena, m[2], client_urls, url_of(2, 2379));
     EXPECT("");
     m[3]->peer_urls[0] = m[3]->listen_peer_urls[0] = "http://localhost:2380";
     EXPECT("fail advertised: etcd3  tells members*\n");
@@ -296,14 +296,14 @@ static void ways_around_a_guard_are_named(void **state)
     EXPECT("warn open-peer-port: etcd3 *:2380*\n");
     for (unsigned i = 1; i <= COUNT; i++) {
         m[i]->listen_client_urls[0] = m[i]->listen_peer_urls[0] = "https://0.0.0.0:1";
-        m[i]->client_access = CHART_NEW(&arena, Access, access);
-        m[i]->peer_access = CHART_NEW(&arena, Access, access);
+        m[i]->client_access = REPORT_NEW(&arena, Access, access);
+        m[i]->peer_access = REPORT_NEW(&arena, Access, access);
         m[i]->client_access->demands_certificate = m[i]->peer_access->demands_certificate = true;
         m[i]->client_access->authorities = m[i]->peer_access->authorities = 1;
     }
     EXPECT("warn open-peer-port: etcd3 *a client's certificate*\n");
     m[3]->has_users = false;
-    CHART_ADD(&arena, m[2], listen_client_urls, "http://127.0.0.1:2379");
+    REPORT_ADD(&arena, m[2], listen_client_urls, "http://127.0.0.1:2379");
     m[1]->peer_access = NULL; /* an earlier release */
     EXPECT("");
     m[2]->listen_client_urls[1] = "http://[::]:2379";
@@ -506,16 +506,16 @@ static void members_must_begin_with_the_same_data(void **state)
 static void no_side_with_a_leader_is_discarded(void **state)
 {
     for (unsigned bits = 0; bits < 1 << 2 * COUNT; bits++) {
-        struct charts charts = {0};
+        struct reports reports = {0};
         struct findings findings = {.arena = &arena};
         bool has_leader[2] = {false};
         for (unsigned i = 1; i <= COUNT; i++) {
             m[i]->cluster_id = 8 + (bits >> (2 * i - 2) & 1);
             m[i]->is_leaderless = bits >> (2 * i - 1) & 1;
             has_leader[m[i]->cluster_id - 8] |= !m[i]->is_leaderless;
-            (void)charts_add(&charts, m[i]);
+            (void)reports_add(&reports, m[i]);
         }
-        doctor_judge(&charts, NULL, &findings);
+        doctor_check(&reports, NULL, &findings);
         for (size_t i = 0; i < findings.count; i++) {
             const struct finding *finding = findings.items[i];
             if (finding->remedy && strstr(finding->remedy, "move its data"))
@@ -537,7 +537,7 @@ static void the_newest_data_is_named_only_within_one_cluster(void **state)
         "fail no-leader: *\n");
 }
 
-static void what_is_not_told_is_unknown(void **state)
+static void what_is_not_reported_is_unknown(void **state)
 {
     for (unsigned i = 1; i <= COUNT; i++)
         set(m[i], "auth-token", "jwt HS256");
@@ -545,7 +545,7 @@ static void what_is_not_told_is_unknown(void **state)
     start_over();
     m[2]->is_examined = false;
     m[2]->n_disks = 0;
-    m[3] = CHART_NEW(&arena, Chart, chart);
+    m[3] = REPORT_NEW(&arena, Chart, chart);
     m[3]->kind = DOCTORPB__KIND__OTHER;
     m[3]->name = "etcd3";
     EXPECT(
@@ -633,11 +633,11 @@ static void the_data_must_be_writable(void **state)
     EXPECT("fail owner: etcd1  the user etcd cannot write /data*\n");
 }
 
-static void alarms_leaders_and_the_quota_are_told(void **state)
+static void alarms_leaders_and_the_quota_are_reported(void **state)
 {
     for (unsigned i = 1; i <= COUNT; i++)
-        CHART_ADD(&arena, m[i], alarms, "NOSPACE");
-    CHART_ADD(&arena, m[1], alarms, "CORRUPT");
+        REPORT_ADD(&arena, m[i], alarms, "NOSPACE");
+    REPORT_ADD(&arena, m[1], alarms, "CORRUPT");
     m[2]->is_leaderless = m[3]->is_leaderless = true;
     m[3]->used_bytes = 2 * GIB / 10 * 9;
     EXPECT(
@@ -654,7 +654,7 @@ static void sick_members_are_named_and_counted(void **state)
     EXPECT("fail health: etcd2  has damaged files*\nfail health: etcd3 *\nfail tolerance: *\n");
 }
 
-static void peers_tell_who_lags_or_is_down(void **state)
+static void peers_report_who_lags_or_is_down(void **state)
 {
     m[1]->members[1]->lags = true;
     m[1]->members[2]->is_unreachable = true;
@@ -679,10 +679,10 @@ static void somebody_must_compact(void **state)
     EXPECT("warn compaction: *\n");
 }
 
-static void certificates_are_told_a_month_ahead(void **state)
+static void certificates_are_reported_a_month_ahead(void **state)
 {
-    Doctorpb__Certificate *certificate = CHART_NEW(&arena, Certificate, certificate);
-    CHART_ADD(&arena, m[2], certificates, certificate);
+    Doctorpb__Certificate *certificate = REPORT_NEW(&arena, Certificate, certificate);
+    REPORT_ADD(&arena, m[2], certificates, certificate);
     certificate->flag = "peer-cert-file";
     certificate->seconds_left = 31 * DAY_S;
     EXPECT("");
@@ -714,7 +714,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_sound_cluster_has_no_finding),
         TEST(nothing_known_is_not_ok),
-        TEST(the_checks_of_a_start_are_told),
+        TEST(the_checks_of_a_start_are_reported),
         TEST(a_changed_file_needs_a_restart),
         TEST(advertised_urls_must_leave_the_host),
         TEST(risky_flags_are_named),
@@ -738,19 +738,19 @@ int main(void)
         TEST(members_must_begin_with_the_same_data),
         TEST(no_side_with_a_leader_is_discarded),
         TEST(the_newest_data_is_named_only_within_one_cluster),
-        TEST(what_is_not_told_is_unknown),
+        TEST(what_is_not_reported_is_unknown),
         TEST(the_odd_clock_is_named),
         TEST(a_slow_answer_is_no_wrong_clock),
         TEST(the_kernel_is_asked_about_the_clock),
         TEST(disks_must_be_local_and_large_enough),
         TEST(one_sync_in_a_hundred_may_be_slow),
         TEST(the_data_must_be_writable),
-        TEST(alarms_leaders_and_the_quota_are_told),
+        TEST(alarms_leaders_and_the_quota_are_reported),
         TEST(sick_members_are_named_and_counted),
-        TEST(peers_tell_who_lags_or_is_down),
+        TEST(peers_report_who_lags_or_is_down),
         TEST(an_unfinished_upgrade_is_named),
         TEST(somebody_must_compact),
-        TEST(certificates_are_told_a_month_ahead),
+        TEST(certificates_are_reported_a_month_ahead),
         TEST(backups_must_be_fresh),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

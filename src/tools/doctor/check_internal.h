@@ -1,10 +1,10 @@
-/* What the rules share. Each file judges one subject. */
+/* What the rules share. Each file checks one subject. */
 #pragma once
 
-#include "doctor/judge.h"
+#include "doctor/check.h"
 
 struct review {
-    const struct charts *charts;
+    const struct reports *reports;
     const struct host_facts *host; /* may be NULL */
     struct findings *out;
     struct arena *arena;
@@ -12,24 +12,24 @@ struct review {
 };
 
 /* Each returns what it can vouch for if it has added no finding, or NULL if that is nothing. */
-const char *judge_settings(const struct review *self);
-const char *judge_ports(const struct review *self);
-const char *judge_agreement(const struct review *self);
-const char *judge_clocks(const struct review *self);
-const char *judge_disk(const struct review *self);
-const char *judge_upkeep(const struct review *self);
+const char *check_settings(const struct review *self);
+const char *check_ports(const struct review *self);
+const char *check_agreement(const struct review *self);
+const char *check_clocks(const struct review *self);
+const char *check_disk(const struct review *self);
+const char *check_upkeep(const struct review *self);
 
-/* A part of judge_settings. */
-void judge_access(const struct review *self);
+/* A part of check_settings. */
+void check_access(const struct review *self);
 /* Whether a restart would open a guarded port. Needs host->planned. */
-void judge_opening(const struct review *self);
+void check_opening(const struct review *self);
 /* The parts of those that make up the preflight. They need a host. */
-void judge_start(const struct review *self);
-void judge_upgrade_path(const struct review *self);
-void judge_busy_port(const struct review *self);
-void judge_owner(const struct review *self);
-/* The preflight's only look at links. judge_ports says more. */
-void judge_handshakes(const struct review *self);
+void check_start(const struct review *self);
+void check_upgrade_path(const struct review *self);
+void check_busy_port(const struct review *self);
+void check_owner(const struct review *self);
+/* The preflight's only look at links. check_ports says more. */
+void check_handshakes(const struct review *self);
 
 #define TEXT(review, ...) arena_printf((review)->arena, __VA_ARGS__)
 
@@ -65,13 +65,13 @@ static inline const char *review_next_step(const struct review *self, const char
 }
 
 /* Appends to a list such as "etcd1, etcd2", which begins as NULL. */
-static inline const char *judge_list(const struct review *self, const char *list, const char *item)
+static inline const char *check_list(const struct review *self, const char *list, const char *item)
 {
     return list ? TEXT(self, "%.1000s, %.200s", list, item) : item;
 }
 
 /* "1 member", "3 members" */
-static inline const char *judge_count(const struct review *self, size_t count, const char *noun)
+static inline const char *check_count(const struct review *self, size_t count, const char *noun)
 {
     return TEXT(self, "%zu %s%s", count, noun, count == 1 ? "" : "s");
 }

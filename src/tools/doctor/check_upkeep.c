@@ -1,5 +1,5 @@
 /* What goes wrong with time: the problems that members list, compaction, backups. */
-#include "doctor/judge_internal.h"
+#include "doctor/check_internal.h"
 
 #include "health/quorum.h"
 #include "server/problems.h"
@@ -7,14 +7,14 @@
 #define HOUR_S 3600
 
 /* A member knows its own problems best. Only its peers can see that it lags or has split off. */
-static bool is_first_hand(const Doctorpb__Chart *chart, const Doctorpb__Problem *problem)
+static bool is_first_hand(const Doctorpb__Chart *report, const Doctorpb__Problem *problem)
 {
-    return !problem->member_id || problem->member_id == chart->member_id ||
+    return !problem->member_id || problem->member_id == report->member_id ||
            (problem_troubles(problem) & (TROUBLE_LAGS | TROUBLE_SPLIT_BRAIN | TROUBLE_CORRUPT));
 }
 
 /* Other subjects have said more of these. `earlier` findings are theirs. */
-static bool is_told(const struct review *self, const Doctorpb__Problem *problem, size_t earlier)
+static bool is_reported(const struct review *self, const Doctorpb__Problem *problem, size_t earlier)
 {
     for (size_t i = 0; i < earlier && problem_troubles(problem) == TROUBLE_SPLIT_BRAIN; i++)
         if (strcmp(self->out->items[i]->rule, "history") == 0 ||
@@ -28,25 +28,25 @@ static bool is_told(const struct review *self, const Doctorpb__Problem *problem,
 static unsigned troubles_of_voter(const struct review *self, const Doctorpb__Chart *authority,
                                   const Doctorpb__Member *member)
 {
-    const Doctorpb__Link link = chart_link_to(member, self->arena);
-    const Doctorpb__Chart *own = charts_target(self->charts, &link);
-    bool takes_part = own && chart_runs(own) && !own->is_leaderless;
+    const Doctorpb__Link link = report_link_to(member, self->arena);
+    const Doctorpb__Chart *own = reports_target(self->reports, &link);
+    bool takes_part = own && report_runs(own) && !own->is_leaderless;
     if (member->is_unreachable && !authority->is_leaderless && !takes_part)
         return TROUBLE_UNREACHABLE;
     unsigned troubles = 0;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        for (size_t p = 0; p < chart->n_problems; p++)
-            if (chart->problems[p]->member_id == member->id &&
-                is_first_hand(chart, chart->problems[p]))
-                troubles |= problem_troubles(chart->problems[p]);
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        for (size_t p = 0; p < report->n_problems; p++)
+            if (report->problems[p]->member_id == member->id &&
+                is_first_hand(report, report->problems[p]))
+                troubles |= problem_troubles(report->problems[p]);
     }
     return troubles & ~(unsigned)(TROUBLE_NO_LEADER | TROUBLE_SPLIT_BRAIN);
 }
 
-static void judge_tolerance(const struct review *self)
+static void check_tolerance(const struct review *self)
 {
-    const Doctorpb__Chart *authority = charts_authority(self->charts);
+    const Doctorpb__Chart *authority = reports_authority(self->reports);
     struct health_cluster cluster = {0};
     for (size_t i = 0; authority && i < authority->n_members && i < HEALTH_MEMBERS_MAX; i++) {
         const Doctorpb__Member *member = authority->members[i];
@@ -67,25 +67,25 @@ static void say_problems(const struct review *self)
 {
     const char *leaderless = NULL, *remedy = NULL;
     size_t earlier = self->out->count;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        for (size_t p = 0; p < chart->n_problems; p++) {
-            const Doctorpb__Problem *problem = chart->problems[p];
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        for (size_t p = 0; p < report->n_problems; p++) {
+            const Doctorpb__Problem *problem = report->problems[p];
             if (problem_troubles(problem) == TROUBLE_NO_LEADER) {
-                leaderless = judge_list(self, leaderless, problem->name);
+                leaderless = check_list(self, leaderless, problem->name);
                 remedy = problem->remedy;
-            } else if (is_first_hand(chart, problem) && !is_told(self, problem, earlier)) {
+            } else if (is_first_hand(report, problem) && !is_reported(self, problem, earlier)) {
                 review_say_problem(self, problem);
             }
         }
     }
-    judge_tolerance(self);
+    check_tolerance(self);
     if (leaderless)
         review_say(self, FINDING_FAIL, "no-leader", leaderless, "no leader", remedy);
 }
 
 /* Another host may make the backups, so to have none is no fault. */
-static void judge_backups(const struct review *self, const struct host_facts *host)
+static void check_backups(const struct review *self, const struct host_facts *host)
 {
     const struct host_backups *backups = &host->backups;
     if (backups->is_unreadable)
@@ -99,27 +99,27 @@ static void judge_backups(const struct review *self, const struct host_facts *ho
     else if (backups->age_s > backups->age_max_s)
         review_say(self, FINDING_WARN, "backup", host->name,
                    TEXT(self, "the newest snapshot in %s is %s old", backups->folder,
-                        judge_count(self, (size_t)(backups->age_s / HOUR_S), "hour")),
+                        check_count(self, (size_t)(backups->age_s / HOUR_S), "hour")),
                    "Read `journalctl -u etcd-backup`.");
 }
 
-const char *judge_upkeep(const struct review *self)
+const char *check_upkeep(const struct review *self)
 {
     say_problems(self);
-    size_t told = 0, never_compacted = 0, running = 0;
-    for (size_t i = 0; i < self->charts->count; i++) {
-        const Doctorpb__Chart *chart = self->charts->items[i];
-        told += chart->n_settings > 0;
-        running += chart->kind == DOCTORPB__KIND__MEMBER;
-        never_compacted += chart->is_never_compacted;
+    size_t reported = 0, never_compacted = 0, running = 0;
+    for (size_t i = 0; i < self->reports->count; i++) {
+        const Doctorpb__Chart *report = self->reports->items[i];
+        reported += report->n_settings > 0;
+        running += report->kind == DOCTORPB__KIND__MEMBER;
+        never_compacted += report->is_never_compacted;
     }
-    if (told && never_compacted == told)
+    if (reported && never_compacted == reported)
         review_say(self, FINDING_WARN, "compaction", "cluster",
                    "nothing compacts the history, so it will fill the quota",
                    "Set --auto-compaction-retention to 1h, unless Kubernetes will compact.");
     if (self->host && self->host->backups.folder)
-        judge_backups(self, self->host);
-    if (!told)
+        check_backups(self, self->host);
+    if (!reported)
         return NULL;
     return running ? "has a leader and no alarm; history is compacted; no certificate ends soon"
                    : "history will be compacted; no certificate ends soon";

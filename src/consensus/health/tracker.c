@@ -1,4 +1,4 @@
-#include "health/judge.h"
+#include "health/tracker.h"
 
 #include "base/bug.h"
 
@@ -8,7 +8,7 @@
 
 #define SLOW_ELECTIONS 3 /* for which slowness is remembered, and after which a sync hangs */
 
-void judge_say(const struct judge *self, const char *format, ...)
+void tracker_say(const struct tracker *self, const char *format, ...)
 {
     if (!self->trace)
         return;
@@ -23,7 +23,7 @@ void judge_say(const struct judge *self, const char *format, ...)
 
 /* --- facts ------------------------------------------------------------------------------- */
 
-static const struct judge_peer *find(const struct judge *self, uint64_t id)
+static const struct tracker_peer *find(const struct tracker *self, uint64_t id)
 {
     for (size_t i = 0; i < self->peer_count; i++)
         if (self->peers[i].id == id)
@@ -33,7 +33,7 @@ static const struct judge_peer *find(const struct judge *self, uint64_t id)
 
 /* A late report can bring a removed member back, and so fill the table. Members must stay, because
  * a standing connection is not reported again. */
-static struct judge_peer *free_record(struct judge *self)
+static struct tracker_peer *free_record(struct tracker *self)
 {
     if (self->peer_count < HEALTH_MEMBERS_MAX)
         return &self->peers[self->peer_count++];
@@ -45,37 +45,37 @@ static struct judge_peer *free_record(struct judge *self)
     return &self->peers[at];
 }
 
-struct judge_peer *judge_peer_of(struct judge *self, uint64_t id)
+struct tracker_peer *tracker_peer_of(struct tracker *self, uint64_t id)
 {
-    const struct judge_peer *known = find(self, id);
+    const struct tracker_peer *known = find(self, id);
     if (known)
         return &self->peers[known - self->peers];
-    struct judge_peer *peer = free_record(self);
-    *peer = (struct judge_peer){.id = id, .troubles = TROUBLE_UNREPORTED};
+    struct tracker_peer *peer = free_record(self);
+    *peer = (struct tracker_peer){.id = id, .troubles = TROUBLE_UNREPORTED};
     return peer;
 }
 
-void judge_note_connected(struct judge *self, uint64_t id)
+void tracker_note_connected(struct tracker *self, uint64_t id)
 {
-    struct judge_peer *peer = judge_peer_of(self, id);
+    struct tracker_peer *peer = tracker_peer_of(self, id);
     if (!peer->connected_ms)
-        peer->connected_ms = judge_now_ms(self) ? judge_now_ms(self) : 1;
+        peer->connected_ms = tracker_now_ms(self) ? tracker_now_ms(self) : 1;
 }
 
-void judge_note_disconnected(struct judge *self, uint64_t id)
+void tracker_note_disconnected(struct tracker *self, uint64_t id)
 {
-    struct judge_peer *peer = judge_peer_of(self, id);
+    struct tracker_peer *peer = tracker_peer_of(self, id);
     *peer = self->peers[--self->peer_count];
 }
 
-void judge_note_probe(struct judge *self, uint64_t id, uint64_t round_trip_us)
+void tracker_note_probe(struct tracker *self, uint64_t id, uint64_t round_trip_us)
 {
-    struct link *link = &judge_peer_of(self, id)->link;
-    link->answered_ms = judge_now_ms(self);
+    struct link *link = &tracker_peer_of(self, id)->link;
+    link->answered_ms = tracker_now_ms(self);
     link->round_trip_us = round_trip_us ? round_trip_us : 1;
 }
 
-static bool others_have_stored(const struct judge *self, uint64_t index)
+static bool others_have_stored(const struct tracker *self, uint64_t index)
 {
     const struct raft_id_set *voters = &raft_conf(self->raft)->voters;
     uint32_t count = 0;
@@ -87,73 +87,73 @@ static bool others_have_stored(const struct judge *self, uint64_t index)
     return count > voters->count / 2;
 }
 
-void judge_tick(struct judge *self)
+void tracker_tick(struct tracker *self)
 {
-    uint64_t now_ms = judge_now_ms(self);
+    uint64_t now_ms = tracker_now_ms(self);
     raft_remind_transferee(self->raft);
     if (raft_role(self->raft) != RAFT_LEADER || others_have_stored(self, self->timed_index)) {
         self->timed_index = raft_last_index(self->raft);
         self->timed_ms = now_ms;
-    } else if (now_ms > self->timed_ms + judge_election_ms(self) / 2) {
-        self->others_slow_until_ms = now_ms + SLOW_ELECTIONS * judge_election_ms(self);
+    } else if (now_ms > self->timed_ms + tracker_election_ms(self) / 2) {
+        self->others_slow_until_ms = now_ms + SLOW_ELECTIONS * tracker_election_ms(self);
     }
 }
 
-void judge_note_leader(struct judge *self)
+void tracker_note_leader(struct tracker *self)
 {
     self->leader_term = raft_term(self->raft);
-    self->leader_since_ms = self->timed_ms = judge_now_ms(self);
+    self->leader_since_ms = self->timed_ms = tracker_now_ms(self);
     self->timed_index = 0;
 }
 
-void judge_heard(struct judge *self, const struct raft_message *message)
+void tracker_heard(struct tracker *self, const struct raft_message *message)
 {
     if (message->type != RAFT_MSG_HEARTBEAT_RESP || message->term != raft_term(self->raft))
         return;
-    struct judge_peer *peer = judge_peer_of(self, message->from);
+    struct tracker_peer *peer = tracker_peer_of(self, message->from);
     peer->answered_term = message->term;
-    peer->answered_ms = judge_now_ms(self);
+    peer->answered_ms = tracker_now_ms(self);
 }
 
 /* --- answers ----------------------------------------------------------------------------- */
 
-bool judge_connected_since(const struct judge *self, uint64_t id, uint64_t since_ms)
+bool tracker_connected_since(const struct tracker *self, uint64_t id, uint64_t since_ms)
 {
-    const struct judge_peer *peer = find(self, id);
+    const struct tracker_peer *peer = find(self, id);
     return peer && peer->connected_ms && peer->connected_ms <= since_ms;
 }
 
-bool judge_can_dial(const struct judge *self, uint64_t id)
+bool tracker_can_dial(const struct tracker *self, uint64_t id)
 {
-    const struct judge_peer *peer = find(self, id);
+    const struct tracker_peer *peer = find(self, id);
     return peer && peer->connected_ms && !peer->is_undialable;
 }
 
-bool judge_quorum_connected_since(const struct judge *self, uint64_t since_ms)
+bool tracker_quorum_connected_since(const struct tracker *self, uint64_t since_ms)
 {
     const struct raft_id_set *voters = &raft_conf(self->raft)->voters;
     uint32_t count = 0;
     for (uint32_t i = 0; i < voters->count; i++)
         count += voters->ids[i] == self->member_id ||
-                 judge_connected_since(self, voters->ids[i], since_ms);
+                 tracker_connected_since(self, voters->ids[i], since_ms);
     return count > voters->count / 2;
 }
 
-uint64_t judge_round_trip_us(const struct judge *self, uint64_t id, uint64_t since_ms)
+uint64_t tracker_round_trip_us(const struct tracker *self, uint64_t id, uint64_t since_ms)
 {
-    const struct judge_peer *peer = find(self, id);
+    const struct tracker_peer *peer = find(self, id);
     return peer && peer->connected_ms && peer->link.answered_ms > since_ms
                ? peer->link.round_trip_us
                : 0;
 }
 
-uint64_t judge_quorum_round_trip_us(const struct judge *self, uint64_t since_ms)
+uint64_t tracker_quorum_round_trip_us(const struct tracker *self, uint64_t since_ms)
 {
     const struct raft_id_set *voters = &raft_conf(self->raft)->voters;
     uint64_t sorted_us[RAFT_MEMBERS_MAX];
     size_t count = 0;
     for (uint32_t i = 0; i < voters->count; i++) {
-        uint64_t trip_us = judge_round_trip_us(self, voters->ids[i], since_ms);
+        uint64_t trip_us = tracker_round_trip_us(self, voters->ids[i], since_ms);
         if (!trip_us)
             continue;
         size_t at = count++;
@@ -165,15 +165,15 @@ uint64_t judge_quorum_round_trip_us(const struct judge *self, uint64_t since_ms)
     return needed && count >= needed ? sorted_us[needed - 1] : 0;
 }
 
-static bool answers_now(const struct judge *self, uint64_t id)
+static bool answers_now(const struct tracker *self, uint64_t id)
 {
-    const struct judge_peer *peer = find(self, id);
+    const struct tracker_peer *peer = find(self, id);
     return peer && peer->answered_term == raft_term(self->raft) &&
-           judge_now_ms(self) <=
-               peer->answered_ms + judge_heartbeats_ms(self, JUDGE_HEARD_HEARTBEATS);
+           tracker_now_ms(self) <=
+               peer->answered_ms + tracker_heartbeats_ms(self, TRACKER_HEARD_HEARTBEATS);
 }
 
-uint32_t judge_answering_voters(const struct judge *self)
+uint32_t tracker_answering_voters(const struct tracker *self)
 {
     const struct raft_id_set *voters = &raft_conf(self->raft)->voters;
     uint32_t count = 0;
@@ -183,20 +183,20 @@ uint32_t judge_answering_voters(const struct judge *self)
 }
 
 /* Shorter than the time for which a change that etcd has forwarded is held. */
-static bool leads_newly(const struct judge *self)
+static bool leads_newly(const struct tracker *self)
 {
     return raft_role(self->raft) == RAFT_LEADER &&
            (self->leader_term != raft_term(self->raft) ||
-            judge_now_ms(self) < self->leader_since_ms + judge_election_ms(self) / 2);
+            tracker_now_ms(self) < self->leader_since_ms + tracker_election_ms(self) / 2);
 }
 
-unsigned judge_troubles_of_peer(const struct judge *self, uint64_t id)
+unsigned tracker_troubles_of_peer(const struct tracker *self, uint64_t id)
 {
-    const struct judge_peer *peer = find(self, id);
+    const struct tracker_peer *peer = find(self, id);
     if (!peer || !peer->connected_ms)
         return TROUBLE_UNREACHABLE;
     unsigned troubles = peer->troubles;
-    if (raft_peer_has_no_room(self->raft, id))
+    if (raft_peer_has_no_space(self->raft, id))
         troubles |= TROUBLE_DISK_FULL;
     if (raft_role(self->raft) == RAFT_LEADER && !leads_newly(self) &&
         !raft_peer_is_active(self->raft, id))
@@ -204,7 +204,7 @@ unsigned judge_troubles_of_peer(const struct judge *self, uint64_t id)
     return troubles;
 }
 
-bool judge_knows_peers(const struct judge *self)
+bool tracker_knows_peers(const struct tracker *self)
 {
     for (size_t i = 0; i < self->peer_count && leads_newly(self); i++)
         if (self->peers[i].connected_ms && self->peers[i].answered_term != raft_term(self->raft))
@@ -212,7 +212,7 @@ bool judge_knows_peers(const struct judge *self)
     return true;
 }
 
-bool judge_may_lead(const struct judge *self)
+bool tracker_may_lead(const struct tracker *self)
 {
     return raft_conf_state_is_voter(raft_conf(self->raft), self->member_id) &&
            !troubles_imply(self->troubles, SHOULD_NOT_LEAD);
@@ -220,49 +220,49 @@ bool judge_may_lead(const struct judge *self)
 
 /* --- handovers --------------------------------------------------------------------------- */
 
-bool judge_should_yield(const struct judge *self, const struct health_cluster *cluster)
+bool tracker_should_yield(const struct tracker *self, const struct health_cluster *cluster)
 {
     unsigned troubles = self->troubles;
     if (self->no_disk_failover) /* --auto-repair decides about these */
         troubles &= TROUBLE_AWAITS_REPAIR | TROUBLE_HALTED;
     /* Without a quorum that has disk space, the leader stays and raises the alarm. */
-    if (!raft_quorum_has_room(self->raft, true))
+    if (!raft_quorum_has_space(self->raft, true))
         troubles &= ~(unsigned)TROUBLE_DISK_FULL;
     /* An election among slow disks stops writes for long, and its winner commits no sooner. */
-    if (judge_now_ms(self) < self->others_slow_until_ms &&
-        self->log.sync_ms <= SLOW_ELECTIONS * judge_election_ms(self))
+    if (tracker_now_ms(self) < self->others_slow_until_ms &&
+        self->log.sync_ms <= SLOW_ELECTIONS * tracker_election_ms(self))
         troubles &= ~(unsigned)TROUBLE_LOG_STALLED;
-    return troubles_imply(troubles, HANDS_OVER) && judge_knows_peers(self) &&
+    return troubles_imply(troubles, HANDS_OVER) && tracker_knows_peers(self) &&
            health_margin(cluster, CANNOT_VOTE, self->member_id) >= 0;
 }
 
-uint64_t judge_heir(const struct judge *self)
+uint64_t tracker_heir(const struct tracker *self)
 {
     const struct raft_id_set *voters = &raft_conf(self->raft)->voters;
     struct raft_id_set dialable = {0};
     for (uint32_t i = 0; i < voters->count; i++)
-        if (judge_can_dial(self, voters->ids[i]))
+        if (tracker_can_dial(self, voters->ids[i]))
             dialable.ids[dialable.count++] = voters->ids[i];
     return raft_heir(self->raft, &dialable) ?: raft_heir(self->raft, voters);
 }
 
-bool judge_may_hand_over(const struct judge *self, enum handover_reason reason)
+bool tracker_may_hand_over(const struct tracker *self, enum handover_reason reason)
 {
     return arbiter_allows(&self->arbiter, reason, raft_transferee(self->raft) != RAFT_NONE,
-                          judge_now_ms(self));
+                          tracker_now_ms(self));
 }
 
-void judge_note_handover(struct judge *self, enum handover_reason reason)
+void tracker_note_handover(struct tracker *self, enum handover_reason reason)
 {
     if (reason != HANDOVER_LINKS || !BUG(link_handover_unpaced))
-        arbiter_record(&self->arbiter, reason, judge_election_ms(self), judge_now_ms(self));
+        arbiter_record(&self->arbiter, reason, tracker_election_ms(self), tracker_now_ms(self));
 }
 
-bool judge_hand_over(struct judge *self, enum handover_reason reason, uint64_t to)
+bool tracker_hand_over(struct tracker *self, enum handover_reason reason, uint64_t to)
 {
-    if (to == RAFT_NONE || !judge_may_hand_over(self, reason))
+    if (to == RAFT_NONE || !tracker_may_hand_over(self, reason))
         return false;
-    judge_note_handover(self, reason);
+    tracker_note_handover(self, reason);
     raft_transfer_leader(self->raft, to);
     return true;
 }

@@ -1,4 +1,4 @@
-#include "peer/chart.h"
+#include "peer/report.h"
 
 #include "base/array.h"
 #include "base/utf8.h"
@@ -12,15 +12,15 @@
 #define PROBLEMS_MAX ((size_t)8 * MEMBERS_MAX)
 #define LIST_MAX     128u
 
-void *chart_message_new(struct arena *arena, const ProtobufCMessageDescriptor *descriptor)
+void *report_message_new(struct arena *arena, const ProtobufCMessageDescriptor *descriptor)
 {
     ProtobufCMessage *message = arena_alloc(arena, descriptor->sizeof_message);
     descriptor->message_init(message);
     return message;
 }
 
-/* A decoded list has no spare room, and lists are short. So each addition makes a copy. */
-void *chart_list_grown(struct arena *arena, const void *items, size_t count)
+/* A decoded list has no spare space, and lists are short. So each addition makes a copy. */
+void *report_list_grown(struct arena *arena, const void *items, size_t count)
 {
     void **grown = ARENA_ARRAY(arena, void *, count + 1);
     if (count)
@@ -28,7 +28,7 @@ void *chart_list_grown(struct arena *arena, const void *items, size_t count)
     return grown;
 }
 
-char *chart_text(struct arena *arena, const char *text)
+char *report_text(struct arena *arena, const char *text)
 {
     size_t len = strlen(text);
     char *copy = arena_copy_str(arena, bytes_of(text, len));
@@ -42,31 +42,31 @@ char *chart_text(struct arena *arena, const char *text)
     return copy;
 }
 
-void chart_add_members(Doctorpb__Chart *self, struct arena *arena, const struct member *members,
-                       size_t count)
+void report_add_members(Doctorpb__Chart *self, struct arena *arena, const struct member *members,
+                        size_t count)
 {
     for (const struct member *from = members; from != members + count; from++) {
-        Doctorpb__Member *to = CHART_NEW(arena, Member, member);
+        Doctorpb__Member *to = REPORT_NEW(arena, Member, member);
         to->id = from->id;
-        to->name = chart_text(arena, from->name);
+        to->name = report_text(arena, from->name);
         to->is_learner = from->learner;
         for (size_t i = 0; i < from->peer_urls.count && i < LIST_MAX; i++)
-            CHART_ADD(arena, to, peer_urls, chart_text(arena, from->peer_urls.items[i]));
+            REPORT_ADD(arena, to, peer_urls, report_text(arena, from->peer_urls.items[i]));
         for (size_t i = 0; i < from->client_urls.count && i < LIST_MAX; i++)
-            CHART_ADD(arena, to, client_urls, chart_text(arena, from->client_urls.items[i]));
-        CHART_ADD(arena, self, members, to);
+            REPORT_ADD(arena, to, client_urls, report_text(arena, from->client_urls.items[i]));
+        REPORT_ADD(arena, self, members, to);
     }
 }
 
-char *chart_member_name(const Doctorpb__Member *member, struct arena *arena)
+char *report_member_name(const Doctorpb__Member *member, struct arena *arena)
 {
     char id[ID_TEXT_MAX];
     if (!member->name[0] && !member->id && member->n_peer_urls)
         return member->peer_urls[0];
-    return chart_text(arena, member->name[0] ? member->name : id_text(member->id, id));
+    return report_text(arena, member->name[0] ? member->name : id_text(member->id, id));
 }
 
-const char *chart_setting(const Doctorpb__Chart *self, const char *flag)
+const char *report_setting(const Doctorpb__Chart *self, const char *flag)
 {
     for (size_t i = 0; i < self->n_settings; i++)
         if (strcmp(self->settings[i]->flag, flag) == 0)
@@ -74,7 +74,7 @@ const char *chart_setting(const Doctorpb__Chart *self, const char *flag)
     return NULL;
 }
 
-bool chart_is_bounded(const Doctorpb__Chart *self)
+bool report_is_bounded(const Doctorpb__Chart *self)
 {
     const size_t counts[] = {self->n_listen_peer_urls, self->n_listen_client_urls,
                              self->n_peer_urls,        self->n_client_urls,
@@ -87,43 +87,43 @@ bool chart_is_bounded(const Doctorpb__Chart *self)
         if (self->members[i]->n_peer_urls > LIST_MAX || self->members[i]->n_client_urls > LIST_MAX)
             return false;
     return self->n_members <= MEMBERS_MAX && self->n_problems <= PROBLEMS_MAX &&
-           self->n_links <= (size_t)MEMBERS_MAX * 2 * CHART_DIALS_MAX;
+           self->n_links <= (size_t)MEMBERS_MAX * 2 * REPORT_DIALS_MAX;
 }
 
-err chart_parse(struct bytes json, struct arena *arena, Doctorpb__Chart **ret_chart)
+err report_parse(struct bytes json, struct arena *arena, Doctorpb__Chart **ret_report)
 {
-    Doctorpb__Chart *chart;
-    TRY(wire_json_parse(&doctorpb__chart__descriptor, json, arena, NULL, WIRE_OUT(&chart), NULL));
-    if (!chart->version[0]) /* any other JSON object would pass for an empty chart */
+    Doctorpb__Chart *report;
+    TRY(wire_json_parse(&doctorpb__chart__descriptor, json, arena, NULL, WIRE_OUT(&report), NULL));
+    if (!report->version[0]) /* any other JSON object would pass for an empty report */
         return ERR_SYNTAX;
-    if (!chart_is_bounded(chart))
+    if (!report_is_bounded(report))
         return ERR_LIMIT;
-    *ret_chart = chart;
+    *ret_report = report;
     return OK;
 }
 
-static enum chart_scope scope_of_host(const char *host)
+static enum report_scope scope_of_host(const char *host)
 {
     struct io_address address;
     if (!err_ok(io_address_parse(host, 0, &address)))
-        return strcmp(host, "localhost") == 0 ? CHART_SCOPE_OWN_HOST : CHART_SCOPE_NETWORK;
+        return strcmp(host, "localhost") == 0 ? REPORT_SCOPE_OWN_HOST : REPORT_SCOPE_NETWORK;
     if (io_address_is_wildcard(&address))
-        return CHART_SCOPE_WILDCARD;
-    return io_address_is_loopback(&address) ? CHART_SCOPE_OWN_HOST : CHART_SCOPE_NETWORK;
+        return REPORT_SCOPE_WILDCARD;
+    return io_address_is_loopback(&address) ? REPORT_SCOPE_OWN_HOST : REPORT_SCOPE_NETWORK;
 }
 
-enum chart_scope chart_url_scope(const char *url)
+enum report_scope report_url_scope(const char *url)
 {
     struct peer_url AUTO(peer_url_done) parsed = {0};
     if (!err_ok(peer_url_init(&parsed, url)))
-        return strstr(url, "://:") ? CHART_SCOPE_WILDCARD : CHART_SCOPE_NETWORK;
-    return parsed.is_unix ? CHART_SCOPE_OWN_HOST : scope_of_host(parsed.host);
+        return strstr(url, "://:") ? REPORT_SCOPE_WILDCARD : REPORT_SCOPE_NETWORK;
+    return parsed.is_unix ? REPORT_SCOPE_OWN_HOST : scope_of_host(parsed.host);
 }
 
-bool chart_urls_leave_host(char *const *urls, size_t count)
+bool report_urls_leave_host(char *const *urls, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (chart_url_scope(urls[i]) == CHART_SCOPE_NETWORK)
+        if (report_url_scope(urls[i]) == REPORT_SCOPE_NETWORK)
             return true;
     return false;
 }
