@@ -211,13 +211,27 @@ static bool evades(const GENERAL_NAME *name, const GENERAL_NAME *excluded)
             hosts_equal(parent_of(base), parent_of(host)));
 }
 
+static bool names_a_user(const STACK_OF(GENERAL_SUBTREE) * subtrees)
+{
+    for (int i = 0; i < sk_GENERAL_SUBTREE_num(subtrees); i++) {
+        const GENERAL_NAME *base = sk_GENERAL_SUBTREE_value(subtrees, i)->base;
+        if (base->type == GEN_DIRNAME &&
+            X509_NAME_get_index_by_NID(base->d.directoryName, NID_commonName, -1) >= 0)
+            return true;
+    }
+    return false;
+}
+
 bool tls_cert_evades_exclusion(const X509 *leaf, const X509 *authority)
 {
-    NAME_CONSTRAINTS *constraints = X509_get_ext_d2i(authority, NID_name_constraints, NULL, NULL);
+    int is_critical;
+    NAME_CONSTRAINTS *constraints =
+        X509_get_ext_d2i(authority, NID_name_constraints, &is_critical, NULL);
     if (!constraints)
         return false;
     GENERAL_NAMES *names = X509_get_ext_d2i(leaf, NID_subject_alt_name, NULL, NULL);
-    bool found = false;
+    bool found = is_critical && (names_a_user(constraints->permittedSubtrees) ||
+                                 names_a_user(constraints->excludedSubtrees));
     for (int i = 0; !found && i < sk_GENERAL_SUBTREE_num(constraints->excludedSubtrees); i++)
         for (int k = 0; !found && k < sk_GENERAL_NAME_num(names); k++)
             found = evades(sk_GENERAL_NAME_value(names, k),

@@ -241,6 +241,11 @@ def rare_chains(judges):
         issuer = h.Certificate(MIDDLE.subject, MIDDLE.key, ROOT, 16, AUTHORITY + [(h.CONSTRAINTS, False, constraints)] * copies)
         return {"shown": [leaf(issuer, (h.NAMES, False, h.seq(h.general_name(name)))), issuer]}
 
+    def confined_to(user, subject):
+        constraints = h.seq(h.tlv(0xA0, h.seq(h.tlv(0xA4, h.name(user)))))
+        issuer = h.Certificate(MIDDLE.subject, MIDDLE.key, ROOT, 18, AUTHORITY + [(h.CONSTRAINTS, True, constraints)])
+        return {"shown": [h.Certificate(subject, LEAF.key, issuer, 19, FOR_HOST), issuer]}
+
     huge = h.Certificate(h.name("huge"), h.HugeKey(), STRANGER, 14, AUTHORITY)
     link = h.seq(h.oid("1.3.6.1.5.5.7.2.1"), h.tlv(h.PRINTABLE, b"http://etcd.test/"))  # should be IA5
     policy = (h.POLICIES, False, h.seq(h.seq(h.oid(h.POLICY_A), h.seq(link))))
@@ -257,6 +262,8 @@ def rare_chains(judges):
             ("an excluded host with a final dot", "refused", excluding("dns:etcd.test", "dns:m1.etcd.test.")),
             ("an exclusion with a final dot", "refused", excluding("dns:etcd.test.", "dns:m1.etcd.test")),
             ("an excluded address in its IPv6 form", "refused", excluding("ip:10.0.0.0/255.0.0.0", "ip:::ffff:10.1.2.3")),
+            ("a second common name behind the permitted one", "refused",
+             confined_to("alice", h.seq(h.name("alice")[2:], h.name("root")[2:]))),
             ("constraints that nobody can decode", "refused", excluding(h.NULL, "dns:m1.etcd.test")),
             ("constraints that are given twice", "refused", excluding("dns:etcd.test", "dns:m1.etcd.test", 2))):
         lines = judges.ask("serve", **case)
