@@ -20,7 +20,8 @@ constexpr uint64_t PERIOD_ROUNDS = 4;
 constexpr uint64_t PERIOD_NS_MIN = NS_PER_MS; /* the loop's timers cannot keep a shorter one */
 /* The longest wait for an owner that is behind. */
 constexpr uint64_t BEHIND_ROUNDS = 16;
-constexpr uint64_t BEHIND_NS_MAX = 250 * NS_PER_MS;
+/* No wait is longer, however many connections make a round. */
+constexpr uint64_t WAIT_NS_MAX = 250 * NS_PER_MS;
 /* A longer write saves little more. */
 constexpr size_t CONN_BYTES_MAX = 32 << 10;
 /* The queue's part of the bound on unsent responses. From a quarter on, streams would be cut short
@@ -78,10 +79,10 @@ static uint64_t due_ns(const struct event_queue *self)
     const struct client_conn *first = first_of(self);
     uint64_t round_ns = self->count * self->write_ns;
     if (self->is_behind)
-        return first->events_since_ns + MIN(BEHIND_ROUNDS * round_ns, BEHIND_NS_MAX);
+        return first->events_since_ns + MIN(BEHIND_ROUNDS * round_ns, WAIT_NS_MAX);
     bool waits = PERIOD_ROUNDS * round_ns >= PERIOD_NS_MIN &&
                  first->events_since_ns <= first->events_sent_ns + round_ns * BUSY_TENTHS / 10;
-    return waits ? first->events_sent_ns + PERIOD_ROUNDS * round_ns : 0;
+    return waits ? first->events_sent_ns + MIN(PERIOD_ROUNDS * round_ns, WAIT_NS_MAX) : 0;
 }
 
 /* Unlike the time of day, it stands still while another process has the processor. */

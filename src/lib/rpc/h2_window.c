@@ -17,8 +17,9 @@
 /* A connection may always buffer this much, regardless of other connections. */
 #define SHARE_BYTES_MIN ((size_t)64 << 10)
 #define CALLS_BYTES_MIN ((size_t)1 << 20)
-/* Likewise on old credit: .NET begins 100 calls of 64 KiB before it has read our SETTINGS. */
-#define OLD_CREDIT_BYTES_MIN ((size_t)8 << 20)
+/* By so much all connections together may exceed the bound on old credit: .NET begins 100 calls of
+ * 64 KiB before it has read our SETTINGS. */
+#define OLD_CREDIT_BYTES ((size_t)8 << 20)
 
 void h2_window_init(struct h2_link *self, const nghttp2_settings_entry *settings, size_t count,
                     uint32_t stream_bytes)
@@ -171,8 +172,10 @@ bool h2_stream_takes_data(const struct h2_stream *self, size_t n)
     int64_t left = accepted_bytes(self) - (int64_t)n;
     if (n == 0 || left >= window->hidden_bytes)
         return true;
-    return left >= 0 && (self->discard || window->unfinished_bytes < OLD_CREDIT_BYTES_MIN ||
-                         space_left(self->link->pool) > 0);
+    const struct rpc_pool *pool = self->link->pool;
+    size_t used = pool->arriving_bytes + pool->arriving_elsewhere_bytes;
+    return left >= 0 && (self->discard || space_left(pool) > 0 ||
+                         used - pool->limits.arriving_bytes_max < OLD_CREDIT_BYTES);
 }
 
 /* ---- the connection --------------------------------------------------------------------- */

@@ -313,6 +313,22 @@ static void test_old_credit_is_bounded(void **state)
     raw_done(&raw);
 }
 
+/* Or each connection of a crowd could take that much. */
+static void test_old_credit_is_shared_by_all_connections(void **state)
+{
+    struct raw raw;
+    struct raw_seen seen;
+    begin_with_small_windows(&raw);
+    raw_request(&raw, END_HEADERS, 1, "/test.Echo/Hold", BYTES_NONE);
+    raw_feed(&raw, &pair, true);
+    rpc_pool_set_elsewhere(pair.server_pool, limits.arriving_bytes_max + (8 << 20), 0, 0);
+    static const uint8_t part[16384] = {0, 0, 1, 0, 0};
+    raw_frame(&raw, DATA, 0, 1, bytes_of(part, sizeof(part)));
+    raw_feed(&raw, &pair, true);
+    assert_true(raw_next(&raw, RST_STREAM, &seen));
+    raw_done(&raw);
+}
+
 static void test_reset_call_is_not_delivered(void **state)
 {
     static const uint8_t message[5 * 14000] = {0, 0, 1, (69995 >> 8) & 0xff, 69995 & 0xff};
@@ -359,6 +375,7 @@ int main(void)
         TEST(test_sizes_through_small_windows),
         TEST(test_old_credit_fails_no_call),
         TEST(test_old_credit_is_bounded),
+        TEST(test_old_credit_is_shared_by_all_connections),
         TEST(test_reset_call_is_not_delivered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
