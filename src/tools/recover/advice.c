@@ -206,7 +206,7 @@ static void offer_gone(const struct commands *self, host_set set)
         say_plan(&then);
     const char *labels = commands_labels(self->facts, set, ",", self->arena);
     offer(self,
-          TEXT("%s %s gone for good.%s%s%s%s", names(self, set), verb(set, "is", "are"),
+          TEXT("Yes, %s %s gone for good.%s%s%s%s", names(self, set), verb(set, "is", "are"),
                then.advice->recovery[0] ? " Then: " : "", then.advice->recovery,
                then.advice->loss[0] ? " Loss: " : "", then.advice->loss),
           TEXT(" --gone %s", text_shell_word(labels, self->arena)));
@@ -222,7 +222,8 @@ static void say_visit(const struct commands *self)
                : happened(self, (all_hosts(self) &
                                  ~hosts_in_state(self->facts, RECOVERPB__STATE__SILENT)) |
                                     first),
-        TEXT("Only %s itself shows what it holds, so go on there.", subject(self)), "");
+        TEXT("This host cannot see the data of %s. Run the next command there.", subject(self)),
+        "");
     if (!(plan->hosts & first))
         return;
     self->advice->question = TEXT("If you cannot log in there: %s %s gone for good?",
@@ -339,8 +340,9 @@ static void say_grow(const struct commands *self)
         plan->hosts ? happened(self, 0)
                     : TEXT("The cluster serves, with %u of its former %u voters.", voters,
                            plan->wanted_voters),
-        "Set up a host with its settings and certificates, do not start it, and go on there. If an "
-        "old host is back, go on there instead.",
+        "Prepare a new host with a member's settings and certificates, but do not start it. Run "
+        "the "
+        "next command on that host, or on an old host that has returned.",
         NOTHING_LOST);
 }
 

@@ -290,7 +290,10 @@ Recoverpb__Facts *own_host_look(struct host *host, const Recoverpb__Facts *known
     if (is_all_lost || (known->wish && known->wish->is_before_restore) ||
         may_hold_lost_writes(&self, known))
         read_kept_folders(&self);
-    own->is_unconfigured = HOST_IS(own, EMPTY) && self.found->n_hosts == 1 &&
+    Recoverpb__Facts *of_settings = RECOVER_NEW(arena, Facts, facts);
+    add_hosts_of_settings(&self, of_settings);
+    own->is_unconfigured = HOST_IS(own, EMPTY) && of_settings->n_hosts <= 1 &&
+                           host->config.join.count == 0 &&
                            !report_urls_leave_host(own->peer_urls, own->n_peer_urls);
     return self.found;
 }

@@ -10,12 +10,18 @@ import shutil
 import socket
 import time
 
+from harness.cluster import free_ports
 from harness.programs import run
 from harness.waiting import PATIENCE_S
 
 ADMIN = socket.gethostname()
 CHANGEABLE = {"ETCD_JOIN", "ETCD_LEARNER_ROLE", "ETCD_AUTO_REPAIR"}
 INTERRUPTIONS_MAX, RERUN_S = 2, 0.3
+UNUSED_SETTINGS = """ETCD_LISTEN_PEER_URLS=http://127.0.0.1:{0}
+ETCD_INITIAL_ADVERTISE_PEER_URLS=http://127.0.0.1:{0}
+ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:{1}
+ETCD_ADVERTISE_CLIENT_URLS=http://127.0.0.1:{1}
+""".format(*free_ports(2))
 
 
 class Failed(Exception):
@@ -161,8 +167,12 @@ class Rescuer:
         return ADMIN, "etcdctl recover"
 
     def expect_health(self):
+        """The admin host has the package too, with the settings of a member that nobody has set up."""
+        unused = self.home(ADMIN) / "unused.conf"
+        unused.write_text(UNUSED_SETTINGS + "ETCD_DATA_DIR=%s\n" % (self.home(ADMIN) / "no-data"))
+
         def is_healthy():
-            advice = self.ask(ADMIN, "etcdctl recover")
+            advice = self.ask(ADMIN, "etcdctl recover --config " + shlex.quote(str(unused)))
             assert advice["situation"] == "healthy", advice
         self.site.until(is_healthy)
 
