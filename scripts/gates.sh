@@ -114,7 +114,7 @@ refuses "shell: a bad sample" SC2086 scripts/gates/shell.sh tests/gates/bad_shel
 holds "warnings: gcc's build" scripts/build-for-tests.sh plain
 holds "warnings: clang's build" scripts/build-for-tests.sh clang
 [ -z "$to_tidy" ] || holds "tidy: $(echo $to_tidy | wc -w) files" scripts/tidy.sh $depth $to_tidy
-refuses "tidy: a bad sample" "after it is freed" scripts/tidy.sh --alone tests/gates/bad_tidy.c
+refuses "tidy: a bad sample" "after it is released" scripts/tidy.sh --alone tests/gates/bad_tidy.c
 programs=build-test/src/cmd
 holds "hardening: the programs" scripts/hardening.sh $programs/etcd $programs/etcdctl $programs/etcdutl \
     $programs/etcd-backup build-test/src/clients/library/libcoracle.so

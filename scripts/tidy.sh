@@ -4,8 +4,6 @@
 # of it, has changed.
 #   --deep   the analyzer follows eleven times as many paths of a function, in four times the time
 #   --alone  files outside the build: the language's flags only
-# Each file has a process of its own: clang-tidy 14 takes a va_list for
-# uninitialized when it reads several.
 set -eu
 cd "$(dirname "$0")/.."
 if [ "${1:-}" = --alone ]; then

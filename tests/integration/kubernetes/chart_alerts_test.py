@@ -10,8 +10,8 @@ from pathlib import Path
 from harness import foreign
 from harness.programs import need, run
 
-from chart_test import template
 from release import yaml
+from rendering import template
 
 MEMBERS, ARCHIVE = "etcd/ns/etcd", "coracle-archive/ns/coracle"
 

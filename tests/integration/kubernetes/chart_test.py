@@ -6,20 +6,15 @@
 import re
 import shutil
 import tempfile
-from pathlib import Path
 
 from harness import foreign, kept
 from harness.programs import run
 from harness.verdict import run_cases
 
 from release import yaml
+from rendering import template
 
 EVERY_POD = "archive.enabled=true,monitoring.enabled=true,tls.secret=own"
-
-
-def template(chart, values, *flags, name="etcd", status=0):
-    return run(Path(foreign.program("helm"), "helm"), "template", name, chart, "--namespace", "ns", "--kube-version", "1.26.0",
-               "--set", values, *flags, status=status)
 
 
 def refuses_mistakes(chart):
