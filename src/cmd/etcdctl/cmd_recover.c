@@ -97,7 +97,7 @@ static int take_wish(struct recovery *self)
             facts->wish->time = report_text(self->arena, options->time);
         facts->wish->revision = moments ? options->revision : facts->wish->revision;
         facts->wish->timeline = options->timeline;
-        facts->wish->is_file = options->file[0];
+        facts->wish->is_file = options->file[0] != '\0';
         facts->wish->is_before_restore = options->before_restore;
         facts->n_sources = 0;
         facts->restore_revision = 0;

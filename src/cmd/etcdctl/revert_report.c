@@ -145,10 +145,10 @@ static const char *undo_command(const struct revert_command *self)
     }
     return command_with(
         self,
-        arena_printf(
-            arena, " --rev %" PRId64 " --undo %s", spans ? spans->first - 1 : revert->now,
-            spans ? text_shell_word(arena_copy_str(arena, bytes_skip(buf_bytes(&list), 1)), arena)
-                  : "none"));
+        arena_printf(arena, " --rev %" PRId64 " --undo %s", spans ? spans->first - 1 : revert->now,
+                     list.len ? text_shell_word(
+                                    arena_copy_str(arena, bytes_skip(buf_bytes(&list), 1)), arena)
+                              : "none"));
 }
 
 static const char *next_command(const struct revert_command *self)

@@ -71,6 +71,7 @@ err wal_record_parse(struct bytes input, struct wal_record *ret_record)
     for (uint64_t i = 0; i < pad; i++)
         if (from[size + i])
             return ERR_CORRUPT;
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): 0 is a record without a type */
     struct wal_record record = {.frame_bytes = WAL_FRAME_HEAD_BYTES + size + pad};
     if (!fields_parse(from, from + size, &record))
         return ERR_CORRUPT;

@@ -11,6 +11,12 @@ void client_conn_has_output(struct client_conn *self)
     list_push(&self->set->output, &self->output_node);
 }
 
+void client_conn_leave_event_queue(struct client_conn *self)
+{
+    self->set->events.count -= !list_empty(&self->event_node);
+    list_remove(&self->event_node);
+}
+
 void client_conn_update_want(struct client_conn *self)
 {
     const struct client_conns_config *config = &self->set->config;
@@ -102,6 +108,6 @@ void client_conn_close(struct client_conn *self)
         io_socket_close(&self->socket);
     list_remove(&self->node);
     list_remove(&self->output_node);
-    event_queue_remove(self);
+    client_conn_leave_event_queue(self);
     self->set->config.closed(self);
 }

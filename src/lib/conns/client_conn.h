@@ -36,6 +36,8 @@ struct client_conn {
 
 /* Queues the connection for the next client_conns_write. */
 void client_conn_has_output(struct client_conn *self);
+/* The connection is being written or closed. It need not be in that queue. */
+void client_conn_leave_event_queue(struct client_conn *self);
 /* Starts or stops polling for input, according to rpc and the owner's may_read. */
 void client_conn_update_want(struct client_conn *self);
 /* Reads once and feeds rpc, which calls the owner's handler. */

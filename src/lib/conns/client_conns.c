@@ -135,7 +135,7 @@ bool client_conns_write(struct client_conns *self)
     LIST_FOREACH_SAFE (node, after, &self->output) {
         struct client_conn *conn = LIST_ENTRY(node, struct client_conn, output_node);
         list_remove(node);
-        event_queue_remove(conn);
+        client_conn_leave_event_queue(conn);
         bool more = conn->writable;
         for (unsigned i = 0; i < self->writes_max && more; i++)
             more = !conn->closing && client_conn_write(conn);

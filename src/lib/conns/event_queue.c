@@ -67,12 +67,6 @@ void event_queue_add(struct client_conn *conn)
     self->count++;
 }
 
-void event_queue_remove(struct client_conn *conn)
-{
-    conn->set->events.count -= !list_empty(&conn->event_node);
-    list_remove(&conn->event_node);
-}
-
 /* When the first connection is to be written. */
 static uint64_t due_ns(const struct event_queue *self)
 {
@@ -103,7 +97,7 @@ void event_queue_release(struct client_conns *set)
     while (self->released < CONNS_PER_PASS && self->count > 0 && due_ns(self) <= now_ns) {
         struct client_conn *conn = first_of(self);
         conn->events_sent_ns = now_ns;
-        event_queue_remove(conn);
+        client_conn_leave_event_queue(conn);
         client_conn_has_output(conn);
         self->released++;
     }

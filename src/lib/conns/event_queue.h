@@ -32,8 +32,6 @@ void event_queue_done(struct client_conns *set);
 /* Ask before sending an event. If it returns true, call event_queue_add after sending. */
 bool event_queue_accepts(const struct client_conn *conn);
 void event_queue_add(struct client_conn *conn);
-/* The connection is being written or closed. It need not be in the queue. */
-void event_queue_remove(struct client_conn *conn);
 
 /* Before the set writes: hands it the connections whose turn has come. */
 void event_queue_release(struct client_conns *set);

@@ -41,7 +41,7 @@ static struct lines lines_open(const char *dir, const char *name)
 static char *lines_next(struct lines *self)
 {
     if (!self->file || getline(&self->line, &self->cap, self->file) < 0)
-        return NULL;
+        return NULL; /* NOLINT(clang-analyzer-unix.Stream): lines_close closes it */
     self->line[strcspn(self->line, "\n")] = '\0';
     return self->line;
 }

@@ -245,7 +245,7 @@ err log_rotation_write(struct log_rotation *self, struct bytes line)
     struct stat status;
     if (self->fd < 0)
         TRY(open_file(self, 0600));
-    if (fstat(self->fd, &status) != 0)
+    if (self->fd < 0 || fstat(self->fd, &status) != 0)
         return ERR_IO;
     if (status.st_nlink == 0 || (uint64_t)status.st_size + line.len > self->policy.file_bytes_max) {
         TRY(rename_to_backup(self));

@@ -63,7 +63,7 @@ struct wire_decode_opts {
 
 /* The address of a pointer to a generated struct, as wire_decode and wire_json_parse want it;
  * does not compile for anything else. */
-#define WIRE_OUT(pp) ((ProtobufCMessage **)(pp) + 0 * sizeof((*(pp))->base))
+#define WIRE_OUT(pp) ((void)sizeof((*(pp))->base), (ProtobufCMessage **)(pp))
 
 /* Decodes one whole message. opts may be NULL, ret_canonical too.
  * Fails: ERR_SYNTAX if it is no such message, ERR_NOT_UTF8 where a string is no text, ERR_LIMIT

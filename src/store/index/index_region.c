@@ -31,7 +31,7 @@ uint8_t *index_region_map(bool is_huge)
     size_t after = (uintptr_t)map % bytes;
     uint8_t *region = map + bytes - after;
     (void)munmap(map, bytes - after);
-    if (after)
+    if (after) /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): mmap gives no NULL */
         (void)munmap(region + bytes, after);
     (void)madvise(region, bytes, is_huge ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
     if (is_huge)

@@ -1,5 +1,6 @@
 #include "doctor/backups.h"
 
+#include "base/check.h"
 #include "base/child.h"
 #include "base/duration.h"
 #include "base/number.h"
@@ -44,11 +45,13 @@ static void find_newest(struct host_backups *self, struct arena *arena)
     self->is_unreadable = !listing && errno != ENOENT;
     if (!listing)
         return;
+    const int folder = dirfd(listing);
+    CHECK(folder >= 0);
     const char *pattern = arena_printf(arena, "etcd-snapshot-" DAY "-%s.db", names.nodename);
     for (const struct dirent *entry; (entry = readdir(listing));) {
         struct stat facts;
         if (fnmatch(pattern, entry->d_name, 0) != 0 ||
-            fstatat(dirfd(listing), entry->d_name, &facts, 0) != 0)
+            fstatat(folder, entry->d_name, &facts, 0) != 0)
             continue;
         int64_t age_s = time(NULL) - facts.st_mtime;
         if (age_s < -HOUR_S || (self->has_snapshot && age_s >= self->age_s))

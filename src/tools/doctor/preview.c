@@ -112,7 +112,8 @@ static const char *describe_start(struct host *host, struct observation *seen)
         report_refusal(host, seen, why);
         return NULL;
     }
-    switch (is_young_etcd ? START_TAKE_OVER : seen->decision.action) {
+    const enum start_action action = is_young_etcd ? START_TAKE_OVER : seen->decision.action;
+    switch (action) {
     case START_RUN:
     case START_INSTALL:
     case START_JUMP:
