@@ -164,6 +164,6 @@ int command_run_auth_check(struct ctl *ctl, const void *options, struct strings 
     if (ctl->format == FORMAT_SIMPLE)
         print_simple(&verdict, user, &ctl->arena);
     else if (err_ok(write_json(&verdict, &json)))
-        (void)puts((const char *)json.data);
+        (void)printf("%.*s\n", (int)json.len, (const char *)json.data);
     return verdict.allowed ? CTL_OK : CTL_ERROR;
 }
