@@ -4,6 +4,7 @@
 # CORACLE_ARCH=arm64 selects the cross build: $arch and $cross are as in common.sh.
 scripts=$(cd "$(dirname "$0")" && pwd)
 scripts=${scripts%/packages}
+scripts=${scripts%/building}
 deps=${scripts%/*}/.deps
 arch=$(dpkg --print-architecture)
 cross=
