@@ -109,6 +109,7 @@ async function updateView() {
 }
 
 function saveScroll() {
+  clearTimeout(scrollTimer);
   if (current?.hasLoaded && scrollY !== history.state?.scroll) history.replaceState({scroll: scrollY}, "");
 }
 
@@ -276,6 +277,8 @@ window.onhashchange = () => {
   current.id = null;
   draw();
 };
+// `hashchange` comes later. Until then, the timer would save the old view's position for the new address.
+window.onpopstate = () => clearTimeout(scrollTimer);
 history.scrollRestoration = "manual";
 window.onscroll = () => {
   clearTimeout(scrollTimer);
