@@ -104,7 +104,7 @@ def strand_follower(cluster, disk_is_full=False, copies_leader=False):
     if disk_is_full:
         faults.Fault(older, LIBRARY, "member/replacing").set(fail_with=errno.ENOSPC, fail=faults.WRITE)
     thaw_among(leader, [older])
-    older.wait_for_log(ROLLED_BACK, "--force-new-cluster", "etcd doctor")
+    older.wait_for_log(ROLLED_BACK, "Start all other members", "etcdctl recover")
     return leader, older, other, revision
 
 
@@ -170,7 +170,7 @@ def a_majority_waits_for_the_operator():
         leader, reverted, revision = revert_followers(cluster.start(), 2)
         thaw_among(leader, reverted)
         for member in reverted:
-            member.wait_for_log(ROLLED_BACK, "--force-new-cluster")
+            member.wait_for_log(ROLLED_BACK, "etcdctl recover")
         leader.wait_for_log("steps down")
         wait_for(lambda: doctor_at(leader).has("ok", "newest-data"), lambda: "the doctor says:\n%s" % doctor_at(leader))
         assert all(map(is_marked, reverted))

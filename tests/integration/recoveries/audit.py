@@ -53,6 +53,7 @@ class Ledger:
         self.history = 0  # counts the steps after which the cluster holds another history
         self.returns = 0  # counts the steps that have put old directories back
         self.last_nightlies = []  # before each step that went back
+        self.has_reused_revisions = False
 
     def check_file(self, path, wanted, what):
         contents_of(path).check(what, wanted, self.site.unanswered)

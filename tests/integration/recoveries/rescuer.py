@@ -166,14 +166,15 @@ class Rescuer:
                 return None
         return ADMIN, "etcdctl recover"
 
-    def expect_health(self):
-        """The admin host has the package too, with the settings of a member that nobody has set up."""
+    def expect_health(self, may_be_behind):
+        """The admin host has the package too, with the settings of a member that nobody has set up.
+        A cluster that has gone back without a bump is behind its backups, which is rightly pointed out."""
         unused = self.home(ADMIN) / "unused.conf"
         unused.write_text(UNUSED_SETTINGS + "ETCD_DATA_DIR=%s\n" % (self.home(ADMIN) / "no-data"))
 
         def is_healthy():
             advice = self.ask(ADMIN, "etcdctl recover --config " + shlex.quote(str(unused)))
-            assert advice["situation"] == "healthy", advice
+            assert advice["situation"] == "healthy" or (may_be_behind and advice["situation"] == "behind-backup"), advice
         self.site.until(is_healthy)
 
     def recover(self, machine=ADMIN, flags=""):

@@ -82,9 +82,11 @@ def play_step(site, ledger, word):
     for member in site.members:
         member.wait_ready()
     site.stop_writer()
-    if name not in REUSE_REVISIONS:
+    if name in REUSE_REVISIONS:
+        ledger.has_reused_revisions = True
+    else:
         bystander.check()
-        Rescuer(site).expect_health()
+        Rescuer(site).expect_health(may_be_behind=ledger.has_reused_revisions)
     ledger.check(went_back=len(ledger.replaced) > replaced)
 
 
