@@ -107,6 +107,7 @@ static void findings_stay_text(void **state)
     assert_string_equal((const char *)text.data,
                         "ok    disk  fast\nfail  a → b  \"????. Act. [tls]\n");
     assert_true(err_ok(findings_put_json(&findings, &json)));
+    assert_true(err_ok(buf_append(&json, bytes_of("", 1))));
     assert_string_equal(
         (const char *)json.data,
         "{\"failed\":true,\"findings\":[{\"level\":\"ok\",\"rule\":\"disk\","
