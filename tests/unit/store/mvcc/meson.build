@@ -12,7 +12,10 @@ foreach name : [
 ]
   exe = executable('mvcc_' + name, name + '.c', dependencies: [watch_dep, doubles_dep, cmocka_dep])
   threaded = name == 'store_threads_test'
-  # Under sanitizers, each of these two takes about a minute of CPU.
-  tier = name in ['hash_base_test', 'store_model_test'] ? 'ordinary' : 'quick'
-  test('mvcc_' + name, exe, suite: ['unit', tier] + (threaded ? ['threads'] : []), timeout: 120)
+  if name in ['hash_base_test', 'store_model_test'] # under sanitizers, each takes about a minute of CPU
+    test('mvcc_' + name, exe, suite: ['unit', 'ordinary', 'plain'], timeout: 120)
+    test('mvcc_' + name + '_sanitized', exe, suite: ['unit', 'release'], timeout: 120)
+  else
+    test('mvcc_' + name, exe, suite: ['unit'] + (threaded ? ['threads'] : []), timeout: 120)
+  endif
 endforeach
