@@ -279,7 +279,7 @@ class Play:
             self.reader.run(move_clients)
             for host in self.standbys:
                 enter(self.admin, leave.replace("standby1", host.name), repeat=True)
-                enter(host, "! systemctl is-active -q etcd", repeat=True)
+                enter(host, "systemctl show etcd -p ActiveState --value", "inactive\n", repeat=True)
             self.reader.run(empty)
             self.writer.wait_writes(10)
             self.start_replica()
