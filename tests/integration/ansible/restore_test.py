@@ -25,6 +25,7 @@ def backups(site):
     for value in ("archived", "too-late"):
         site.moment, revision = time.time(), put(site, value)
         wait_for(lambda: " to %d," % revision in site.admin.sh("etcd-backup list /backups/archive"), "it is archived")
+    site.archived_revision = revision
     site.admin.sh("systemctl stop follower")
 
 
@@ -62,7 +63,8 @@ def over_a_running_cluster(site):
 
 
 def after_the_loss_of_everything(site):
-    seen = put(site, "lost")
+    """No disk or backup is left that shows the earlier restore, so only the archive's revisions can be passed."""
+    put(site, "lost")
     for name in THREE:
         site.lose(name)
         site.add(name)
@@ -72,7 +74,8 @@ def after_the_loss_of_everything(site):
     site.variables["coracle_backup"]["BACKUP_ARCHIVE"] = "/backups/archive"
     moment = site.admin.sh("date -ud @%f +%%FT%%T.%%NZ" % site.moment).strip()
     site.play("restore -e coracle_archive=/backups/archive -e coracle_time=%s -e coracle_confirm=true" % moment)
-    assert site.ctl("get key") == "key\narchived\n" and put(site, "new") > seen
+    assert site.ctl("get key") == "key\narchived\n"
+    assert put(site, "new") > site.archived_revision + 999_000_000
     assert site.members()["etcd4"]["isLearner"]
     wait_for(lambda: "restorable" in site.hosts["etcd1"].try_sh("etcd-backup list /backups/archive")[1], "a host archives")
 
