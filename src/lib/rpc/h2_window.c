@@ -149,10 +149,14 @@ void h2_stream_count_arriving(struct h2_stream *self)
     self->arriving_bytes = all;
 }
 
+static size_t arriving_on_all_threads(const struct rpc_pool *pool)
+{
+    return pool->arriving_bytes + pool->arriving_elsewhere_bytes;
+}
+
 static size_t space_left(const struct rpc_pool *pool)
 {
-    size_t max = pool->limits.arriving_bytes_max;
-    size_t used = pool->arriving_bytes + pool->arriving_elsewhere_bytes;
+    size_t max = pool->limits.arriving_bytes_max, used = arriving_on_all_threads(pool);
     return used < max ? max - used : 0;
 }
 
@@ -173,9 +177,8 @@ bool h2_stream_takes_data(const struct h2_stream *self, size_t n)
     if (n == 0 || left >= window->hidden_bytes)
         return true;
     const struct rpc_pool *pool = self->link->pool;
-    size_t used = pool->arriving_bytes + pool->arriving_elsewhere_bytes;
-    return left >= 0 && (self->discard || space_left(pool) > 0 ||
-                         used - pool->limits.arriving_bytes_max < OLD_CREDIT_BYTES);
+    size_t max = pool->limits.arriving_bytes_max, used = arriving_on_all_threads(pool);
+    return left >= 0 && (self->discard || used < max || used - max < OLD_CREDIT_BYTES);
 }
 
 /* ---- the connection --------------------------------------------------------------------- */

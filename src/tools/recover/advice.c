@@ -341,8 +341,7 @@ static void say_grow(const struct commands *self)
                     : TEXT("The cluster serves, with %u of its former %u voters.", voters,
                            plan->wanted_voters),
         "Prepare a new host with a member's settings and certificates, but do not start it. Run "
-        "the "
-        "next command on that host, or on an old host that has returned.",
+        "the next command on that host, or on an old host that has returned.",
         NOTHING_LOST);
 }
 

@@ -217,12 +217,11 @@ static void expect(const struct look *self, const Recoverpb__Facts *facts, Docto
 }
 
 /* The answers name more members, which are asked in a second round. */
-static void ask_members(const struct look *self, const Recoverpb__Facts *known)
+static void ask_members(const struct look *self, const Recoverpb__Facts *known,
+                        const Recoverpb__Facts *of_settings)
 {
-    Recoverpb__Facts *of_settings = RECOVER_NEW(self->arena, Facts, facts);
     Doctorpb__Chart *asked = REPORT_NEW(self->arena, Chart, chart);
     struct stand_in *stand_in;
-    add_hosts_of_settings(self, of_settings);
     if (stand_in_new(self->host, &stand_in).code)
         return;
     for (unsigned round = 0; round < 2; round++) {
@@ -283,15 +282,15 @@ Recoverpb__Facts *own_host_look(struct host *host, const Recoverpb__Facts *known
     if (!host->facts.is_log_locked)
         read_data(&self);
     facts_add_host(self.found, own, arena);
-    ask_members(&self, known);
+    Recoverpb__Facts *of_settings = RECOVER_NEW(arena, Facts, facts);
+    add_hosts_of_settings(&self, of_settings);
+    ask_members(&self, known, of_settings);
     bool is_all_lost = !has_member(self.found) && !has_member(known);
     if (is_all_lost)
         add_hosts_of_settings(&self, self.found);
     if (is_all_lost || (known->wish && known->wish->is_before_restore) ||
         may_hold_lost_writes(&self, known))
         read_kept_folders(&self);
-    Recoverpb__Facts *of_settings = RECOVER_NEW(arena, Facts, facts);
-    add_hosts_of_settings(&self, of_settings);
     own->is_unconfigured = HOST_IS(own, EMPTY) && of_settings->n_hosts <= 1 &&
                            host->config.join.count == 0 &&
                            !report_urls_leave_host(own->peer_urls, own->n_peer_urls);
