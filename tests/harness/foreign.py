@@ -188,7 +188,7 @@ def conda_install(prefix, *packages):
 def build_dotnet(folder):
     """The runtime is env/lib/dotnet/dotnet, and the program bursts.dll."""
     conda_install(folder / "env", "dotnet-sdk=10")
-    with tempfile.TemporaryDirectory(dir=folder) as work:
+    with tempfile.TemporaryDirectory(dir=folder.parent) as work:  # the compiler skips sources below its output
         shutil.copytree(SOURCES / "dotnet", Path(work, "source"))
         compile_with([folder / "env/lib/dotnet/dotnet", "build", "--disable-build-servers", "--source", ".", "-o", folder],
                      Path(work, "source"), DOTNET_CLI_HOME=work, DOTNET_CLI_TELEMETRY_OPTOUT="1",
