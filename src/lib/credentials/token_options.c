@@ -5,10 +5,18 @@
 #define TTL_DEFAULT_NS (300 * INT64_C(1000000000))
 #define TTL_TEXT_MAX   64
 
+#define INVALID "auth: invalid auth options: "
+
 static err refuse(struct buf *why, struct bytes part, const char *problem)
 {
-    TRY(buf_printf(why, "auth: invalid auth options: \"%.*s\" %s", (int)part.len,
-                   (const char *)part.data, problem));
+    TRY(buf_printf(why, INVALID "\"%.*s\" %s", (int)part.len, (const char *)part.data, problem));
+    return ERR_SYNTAX;
+}
+
+/* Does not quote the part, which may be a token or a key that was given in place of a file. */
+static err refuse_part(struct buf *why, unsigned number, const char *problem)
+{
+    TRY(buf_printf(why, INVALID "part %u of --auth-token %s", number, problem));
     return ERR_SYNTAX;
 }
 
@@ -47,13 +55,14 @@ err token_options_parse(const char *text, struct buf *why, struct token_options 
     else if (bytes_equal(kind, BYTES_LIT("jwt")))
         options.kind = TOKEN_KIND_JWT;
     else if (kind.len > 0)
-        return refuse(why, kind, "is not a token type; use simple or jwt");
+        return refuse_part(why, 1, "is not a token type; use simple or jwt");
 
-    for (const char *comma = strchr(text, ','); comma; comma = strchr(comma + 1, ',')) {
+    unsigned number = 2;
+    for (const char *comma = strchr(text, ','); comma; comma = strchr(comma + 1, ','), number++) {
         struct bytes part = bytes_of(comma + 1, strcspn(comma + 1, ","));
         const uint8_t *equals = memchr(part.data, '=', part.len);
         if (!equals || equals != memrchr(part.data, '=', part.len))
-            return refuse(why, part, "does not have the form NAME=VALUE");
+            return refuse_part(why, number, "does not have the form NAME=VALUE");
         struct bytes name = bytes_of(part.data, (size_t)(equals - part.data));
         if (memmem(text, (size_t)(comma - text), comma, name.len + 2)) /* ",NAME=" */
             return refuse(why, name, "is given twice");

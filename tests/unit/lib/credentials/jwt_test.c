@@ -201,6 +201,22 @@ static void wrong_keys_are_explained(void **state)
     }
 }
 
+static void a_secret_in_place_of_its_file_is_not_shown(void **state)
+{
+    const char *const texts[] = {
+        "Secret", "jwt,sign-method=HS256,priv-key=Secret",
+        "jwt,sign-method=HS256,priv-key=Secret==", "jwt,sign-method=HS256,priv-key=a,Secret"};
+    for (size_t i = 0; i < COUNT(texts); i++) {
+        struct buf AUTO(buf_done) why = {0};
+        struct token_options options;
+        struct jwt *jwt;
+        if (err_ok(token_options_parse(texts[i], &why, &options)))
+            assert_false(err_ok(jwt_new(&options, &why, &jwt)));
+        assert_true(why.len > 0);
+        assert_null(memmem(why.data, why.len, "Secret", strlen("Secret")));
+    }
+}
+
 static void options_are_parsed(void **state)
 {
     const char *const wrong[] = {"JWT",       "jwt,",           "jwt,a",
@@ -225,6 +241,7 @@ int main(void)
         cmocka_unit_test(a_full_cache_forgets_the_oldest_token),
         cmocka_unit_test(only_valid_tokens_become_known),
         cmocka_unit_test(wrong_keys_are_explained),
+        cmocka_unit_test(a_secret_in_place_of_its_file_is_not_shown),
         cmocka_unit_test(options_are_parsed),
     };
     return cmocka_run_group_tests(tests, make_keys, NULL);
