@@ -293,7 +293,9 @@ static void check_failed_link(const struct review *self, const Doctorpb__Chart *
         is_own_absence(self, &fault))
         return;
     bool has_port = parse(self, link->url, &url) && url.port;
-    bool has_name = link->name[0] && !has_never_started(self, link);
+    /* A peer of --join is named by its URL. */
+    bool has_name =
+        link->name[0] && strcmp(link->name, link->url) != 0 && !has_never_started(self, link);
     fault.host = has_name ? link->name : has_port ? url.host : link->url;
     fault.port = has_port ? TEXT(self, "%u", url.port) : link->url;
     struct finding finding = describe(self, &fault);

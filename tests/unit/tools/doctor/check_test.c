@@ -374,6 +374,15 @@ static void a_member_need_not_reach_itself(void **state)
     EXPECT("");
 }
 
+static void a_peer_of_join_is_named_once(void **state)
+{
+    Doctorpb__Link *link = add_link(m[1], 3, 2390);
+    link->name = link->url;
+    link->member_id = 0;
+    link->outcome = OUTCOME(REFUSED);
+    EXPECT("* refused: etcd1 → http://10.0.0.3:2390  connection refused*\n");
+}
+
 static void a_second_peer_url_is_a_spare(void **state)
 {
     add_link(m[1], 3, 2390)->outcome = OUTCOME(REFUSED);
@@ -726,6 +735,7 @@ int main(void)
         TEST(a_one_way_drop_names_its_direction),
         TEST(each_outcome_has_its_remedy),
         TEST(a_member_need_not_reach_itself),
+        TEST(a_peer_of_join_is_named_once),
         TEST(a_second_peer_url_is_a_spare),
         TEST(a_client_port_fails_once_its_user_cannot_reach_it),
         TEST(a_member_that_is_down_takes_one_line),
