@@ -244,7 +244,7 @@ static void release_recorded(struct replica *self)
 void appends_note_frame(struct replica *self)
 {
     uint64_t index = self->flush.synced.index;
-    if (self->snapshots.installing)
+    if (self->snapshots.install != INSTALL_NONE)
         return;
     if (!appends_record_due(self, index) || index > self->log.hard_state.commit) {
         if (self->settings.release_log && release_cannot_wait(self))
@@ -299,7 +299,7 @@ void appends_done(struct replica *self, uint64_t batch)
         struct append *a = self->appends.first;
         if (a->ends_life) {
             /* It is acknowledged after the member has restarted. */
-            self->snapshots.installed = true;
+            snapshots_note_recorded(self);
             return;
         }
         self->appends.first = a->next;

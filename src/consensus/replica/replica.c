@@ -515,7 +515,7 @@ static void pass_end(struct replica *self, bool more)
     e->send_count = self->sends.given = self->sends.count;
     self->sends.spent_given = self->sends.spent_count;
     snapshots_hand_out(self);
-    e->installed = self->snapshots.installed;
+    e->installed = self->snapshots.install == INSTALL_RECORDED;
     e->lease_forwards = self->lease_asks.forwards;
     e->lease_forward_count = self->lease_asks.forward_given = self->lease_asks.forward_count;
     e->promoted = self->promotions.outcomes;

@@ -18,6 +18,8 @@
  *    etcd accept no token after a snapshot, until they restart. */
 #include "replica/replica_internal.h"
 
+#include "base/moves.h"
+
 #include <stdlib.h>
 
 err snapshots_offer(void *ctx, struct raft_snapshot *ret_snapshot)
@@ -74,6 +76,25 @@ void snapshots_free(struct replica *self)
 
 /* --- towards us -------------------------------------------------------------------------- */
 
+/* The store is discarded once the record is durable, so only an accepted snapshot may get one. No
+ * move leads back: a new replica opens the new store. */
+static const unsigned install_moves[] = {
+    [INSTALL_NONE] = MOVE_TO(INSTALL_ACCEPTED),
+    [INSTALL_ACCEPTED] = MOVE_TO(INSTALL_RECORDED),
+    [INSTALL_RECORDED] = MOVE_TO(INSTALL_RECORDED), /* a later batch is reported done */
+};
+
+static void install_move(struct replica *self, enum install_state to)
+{
+    DCHECK(move_is_legal(install_moves, self->snapshots.install, to));
+    self->snapshots.install = to;
+}
+
+void snapshots_note_recorded(struct replica *self)
+{
+    install_move(self, INSTALL_RECORDED);
+}
+
 void replica_set_staging(struct replica *self, bool staging)
 {
     self->snapshots.staging = staging;
@@ -109,8 +130,8 @@ bool replica_step_snapshot(struct replica *self, const struct raft_message *mess
 {
     CHECK(message->type == RAFT_MSG_SNAP);
     self->now_ms = now_ms;
-    if (self->snapshots.installing || !message->snapshot || !message->snapshot->index ||
-        self->stopping)
+    if (self->snapshots.install != INSTALL_NONE || !message->snapshot ||
+        !message->snapshot->index || self->stopping)
         return false;
     (void)raft_step(self->raft, message); /* refused: as if it had been lost */
     if (replaces_lost_store(self, message->snapshot))
@@ -119,7 +140,6 @@ bool replica_step_snapshot(struct replica *self, const struct raft_message *mess
         return false;
     /* The snapshot replaces the store, so it must hold all that the store does. */
     CHECK(self->renewal.lacks_store || message->snapshot->index > self->applied_index);
-    DCHECK(!self->snapshots.installed);
-    self->snapshots.installing = message->snapshot->index;
+    install_move(self, INSTALL_ACCEPTED);
     return true;
 }
