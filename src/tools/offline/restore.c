@@ -648,7 +648,7 @@ err restore_run(const struct restore_options *options, struct arena *arena, cons
 static err set_aside_alone(struct restoring *self)
 {
     TRY(check_wal_dir(self, name_dirs(self)));
-    if (!*self->wal_apart && !restore_finds_member(self->data, self->arena))
+    if (!restore_finds_member(self->data, self->arena) && !set_aside_finds_log(&self->aside))
         return OK; /* a folder that was named by mistake keeps its owner */
     TRY(set_owner(self));
     TRY(set_aside_run(&self->aside, self->ret_reason));

@@ -1,5 +1,6 @@
 #include "offline/set_aside.h"
 
+#include "base/array.h"
 #include "datadir/log_metadata.h"
 #include "io/dir.h"
 #include "io/read_only.h"
@@ -104,13 +105,19 @@ static err lock_stopped(const struct set_aside *self, struct locks *locks, const
 static bool has_link(const struct set_aside *self)
 {
     static const char *const parts[] = {"", "/wal", "/store", "/snap"};
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+    for (size_t i = 0; i < COUNT(parts); i++) {
         struct stat info;
         const char *path = arena_printf(self->arena, "%s%s", member_of(self), parts[i]);
         if (lstat(path, &info) == 0 && S_ISLNK(info.st_mode))
             return true;
     }
     return false;
+}
+
+bool set_aside_finds_log(const struct set_aside *self)
+{
+    AUTO(io_names_done) struct io_names segments = {0};
+    return *self->wal_apart && (list_segments(self->wal_apart, &segments).code || segments.count);
 }
 
 err set_aside_check(const struct set_aside *self, const char *wal_inside, const char **ret_reason)

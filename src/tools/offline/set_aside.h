@@ -35,6 +35,8 @@ struct set_aside {
 /* Whether the member is stopped, and can be moved. wal_inside: the path of --wal-dir within
  * DATA/member, or NULL. Fails: ERR_LOCKED; ERR_USAGE. */
 err set_aside_check(const struct set_aside *self, const char *wal_inside, const char **ret_reason);
+/* Whether a log lies in wal_apart. True also if that folder cannot be read. */
+bool set_aside_finds_log(const struct set_aside *self);
 /* Does nothing if there is neither a member nor a log. Durable on return. After a failure, call
  * set_aside_revert. Fails: ERR_LOCKED; errors of files. */
 err set_aside_run(struct set_aside *self, const char **ret_reason);

@@ -171,6 +171,7 @@ def mistyped_folder_keeps_its_owner():
         other = Path(hosts.dir, "other")
         other.mkdir()
         assert "holds no member" in set_aside(hosts, other, "").stdout
+        assert "holds no member" in set_aside(hosts, other, hosts.dir + "/other-wal").stdout
         assert other.stat().st_uid == 0
     return None
 
