@@ -265,8 +265,8 @@ int lone_member_connect(struct lone_member *self)
 /* A password or a snapshot is with another thread, which will wake the loop. */
 static bool waits_for_worker(const struct front *front)
 {
-    for (uint32_t i = 0; i < front->requests.slot_cap; i++) {
-        const struct request *request = front->requests.slots[i];
+    for (size_t i = 0; i < front->requests.slot_count; i++) {
+        const struct request *request = front->requests.slots[i].request;
         if (request && request->state == REQUEST_OPEN && request->credit == CREDIT_TAKEN &&
             request_writable(request) &&
             (request->wait || (request->method && strcmp(request->method->name, "Snapshot") == 0)))

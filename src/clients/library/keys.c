@@ -1,6 +1,7 @@
 /* Reads, writes and transactions. */
 #include "library/library_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/prefix.h"
 
@@ -131,11 +132,12 @@ enum coracle_status coracle_delete(struct coracle *client, struct coracle_bytes 
 struct coracle_txn {
     struct arena arena;
     Etcdserverpb__TxnRequest request; /* its two arrays are on the heap, all else in the arena */
+    size_t compare_cap, success_cap;
 };
 
 struct coracle_txn *coracle_txn_new(void)
 {
-    struct coracle_txn *self = malloc(sizeof(*self));
+    struct coracle_txn *self = calloc(1, sizeof(*self));
     CHECK(self);
     arena_init(&self->arena, LIBRARY_ARENA_BYTES);
     etcdserverpb__txn_request__init(&self->request);
@@ -152,19 +154,13 @@ void coracle_txn_free(struct coracle_txn *txn)
     free(txn);
 }
 
-static void *grow_by_one(void *pointers, size_t count)
-{
-    void *grown = reallocarray(pointers, count + 1, sizeof(void *));
-    CHECK(grown);
-    return grown;
-}
-
 static Etcdserverpb__Compare *add_condition(struct coracle_txn *self, struct coracle_bytes key)
 {
     Etcdserverpb__Compare *compare = ARENA_NEW(&self->arena, Etcdserverpb__Compare);
     etcdserverpb__compare__init(compare);
     compare->key = field_copy(&self->arena, key);
-    self->request.compare = grow_by_one(self->request.compare, self->request.n_compare);
+    self->request.compare = array_grow(self->request.compare, self->request.n_compare,
+                                       &self->compare_cap, sizeof(void *));
     self->request.compare[self->request.n_compare++] = compare;
     return compare;
 }
@@ -173,7 +169,8 @@ static Etcdserverpb__RequestOp *add_write(struct coracle_txn *self)
 {
     Etcdserverpb__RequestOp *op = ARENA_NEW(&self->arena, Etcdserverpb__RequestOp);
     etcdserverpb__request_op__init(op);
-    self->request.success = grow_by_one(self->request.success, self->request.n_success);
+    self->request.success = array_grow(self->request.success, self->request.n_success,
+                                       &self->success_cap, sizeof(void *));
     self->request.success[self->request.n_success++] = op;
     return op;
 }

@@ -49,6 +49,7 @@
  *    them itself. */
 #include "io/file.h"
 
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/map_guard.h"
@@ -323,8 +324,8 @@ static int name_compare(const void *a, const void *b)
 /* Collects a directory's names into one buffer, each followed by a NUL. */
 static err names_collect(DIR *dir, char **ret_text, size_t *ret_len, size_t *ret_count)
 {
-    char *text = NULL;
-    size_t len = 0, cap = 0, count = 0;
+    AUTO(buf_done) struct buf text = {0};
+    size_t count = 0;
     for (;;) {
         errno = 0;
         const struct dirent *entry = readdir(dir);
@@ -332,22 +333,13 @@ static err names_collect(DIR *dir, char **ret_text, size_t *ret_len, size_t *ret
             break;
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        size_t n = strlen(entry->d_name) + 1;
-        if (len + n > cap) {
-            cap = cap ? cap * 2 : 4096;
-            text = realloc(text, cap);
-            CHECK(text);
-        }
-        memcpy(text + len, entry->d_name, n);
-        len += n;
+        TRY(buf_append(&text, bytes_of(entry->d_name, strlen(entry->d_name) + 1)));
         count++;
     }
-    if (errno) {
-        free(text);
+    if (errno)
         return error_of(errno);
-    }
-    *ret_text = text;
-    *ret_len = len;
+    *ret_len = text.len;
+    *ret_text = (char *)TAKE(text.data);
     *ret_count = count;
     return OK;
 }

@@ -2,10 +2,10 @@
  * that it is closed, so a guard that is given in the wrong place works or is reported. */
 #include "config/config_internal.h"
 
+#include "base/array.h"
+
 #include <ctype.h>
 #include <strings.h>
-
-#define LENGTH(array) (sizeof(array) / sizeof((array)[0]))
 
 /* The keys of a TLS section, as plain_name writes them. */
 static const struct {
@@ -91,10 +91,10 @@ static const char *plain_name(struct arena *arena, const char *name)
 
 static bool is_guard_of(enum config_setting which, bool peer)
 {
-    for (size_t i = 0; i < LENGTH(tls_keys); i++)
+    for (size_t i = 0; i < COUNT(tls_keys); i++)
         if (tls_keys[i].is_guard && which == (peer ? tls_keys[i].peer : tls_keys[i].client))
             return true;
-    for (size_t i = 0; i < LENGTH(other_guards); i++)
+    for (size_t i = 0; i < COUNT(other_guards); i++)
         if (which == other_guards[i])
             return true;
     return false;
@@ -125,10 +125,10 @@ static enum config_setting flag_named(struct arena *arena, const char *name)
 static struct config_key key_in_section(struct arena *arena, const char *name, bool peer,
                                         bool is_tls_info)
 {
-    for (size_t i = 0; i < LENGTH(tls_keys); i++)
+    for (size_t i = 0; i < COUNT(tls_keys); i++)
         if (strcmp(name, tls_keys[i].name) == 0)
             return (struct config_key){KEY_SETTING, peer ? tls_keys[i].peer : tls_keys[i].client};
-    for (size_t i = 0; is_tls_info && i < LENGTH(tls_info_keys); i++)
+    for (size_t i = 0; is_tls_info && i < COUNT(tls_info_keys); i++)
         if (strcmp(name, tls_info_keys[i].name) == 0)
             return (struct config_key){tls_info_keys[i].kind, .peer = peer};
     enum config_setting which = flag_named(arena, name);
@@ -139,7 +139,7 @@ static struct config_key key_in_section(struct arena *arena, const char *name, b
 
 static bool is_url_key(const char *name)
 {
-    for (size_t i = 0; i < LENGTH(url_keys); i++)
+    for (size_t i = 0; i < COUNT(url_keys); i++)
         if (strcasecmp(name, url_keys[i]) == 0)
             return true;
     return false;
@@ -147,7 +147,7 @@ static bool is_url_key(const char *name)
 
 static bool sounds_like_guard(struct arena *arena, const char *name)
 {
-    for (size_t i = 0; i < LENGTH(tls_keys); i++)
+    for (size_t i = 0; i < COUNT(tls_keys); i++)
         if (tls_keys[i].is_guard && strcmp(name, tls_keys[i].name) == 0)
             return true;
     return is_url_key(name) || strcmp(name, "peercafile") == 0 ||

@@ -15,6 +15,7 @@
 #include "api/services.h"
 #include "api/tracing.h"
 #include "auth/v2_keys.h"
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "wire/encode.h"
@@ -28,11 +29,7 @@
  * would make the client drop the fragments that it has collected. */
 static void hold_back(struct watch_client *self, const struct watch_head *head)
 {
-    if (self->held_count == self->held_cap) {
-        self->held_cap = self->held_cap ? self->held_cap * 2 : 4;
-        self->held = realloc(self->held, self->held_cap * sizeof(self->held[0]));
-        CHECK(self->held);
-    }
+    self->held = array_grow(self->held, self->held_count, &self->held_cap, sizeof(*head));
     self->held[self->held_count++] = *head;
 }
 

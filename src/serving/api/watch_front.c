@@ -171,8 +171,8 @@ static bool run_busy(struct watch_front *self)
 static void end_leaderless(struct watch_front *self)
 {
     struct front *front = self->front;
-    for (uint32_t i = 0; i < front->requests.slot_cap; i++) {
-        struct request *request = front->requests.slots[i];
+    for (size_t i = 0; i < front->requests.slot_count; i++) {
+        struct request *request = front->requests.slots[i].request;
         if (request && request->wants_leader && request->state == REQUEST_OPEN)
             request_fail(request, ERR_NO_LEADER);
     }

@@ -78,7 +78,7 @@ struct watch_client {
     struct watch_owner owner;  /* first */
     struct watch_parts *parts; /* until all of them are queued, nothing else goes out */
     struct watch_head *held;   /* what is to be said behind them */
-    unsigned held_count, held_cap;
+    size_t held_count, held_cap;
     struct request *request;
     struct map spans;      /* of the watches of a traced stream, by id */
     struct io_timer timer; /* of progress; armed where a watcher wants it */

@@ -41,11 +41,13 @@ struct front_conn {
 
 /* Finds a request by the token in the core's reply (request.c). */
 struct request_table {
-    struct request **slots;
-    uint32_t slot_cap;
-    uint32_t *free_slots;
-    uint32_t free_count;
-    uint32_t *generations;          /* one a slot; grows with each use */
+    struct request_slot {
+        struct request *request; /* NULL: free */
+        uint32_t generation;     /* grows with each use */
+        uint32_t next_free;      /* as first_free */
+    } *slots;
+    size_t slot_count, slot_cap;
+    uint32_t first_free;            /* a slot's number plus 1; 0: none */
     struct request *spare_requests; /* linked by data */
     unsigned spare_request_count;
 };

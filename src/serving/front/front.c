@@ -261,8 +261,8 @@ void front_end_streams(struct front *self)
 {
     self->ends = true;
     front_guard_enter(self);
-    for (uint32_t i = 0; i < self->requests.slot_cap; i++) {
-        struct request *request = self->requests.slots[i];
+    for (size_t i = 0; i < self->requests.slot_count; i++) {
+        struct request *request = self->requests.slots[i].request;
         if (request && (request->call || request->streaming) && request->method &&
             request->method->server_streams && request->state == REQUEST_OPEN)
             request_fail(request, ERR_STOPPED);

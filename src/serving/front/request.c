@@ -7,6 +7,7 @@
  * reply or rpc still holds its data source. */
 #include "front/front_internal.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/prefetch.h"
@@ -19,25 +20,26 @@
 
 static void slot_take(struct request *self)
 {
-    struct front *front = self->front;
-    if (front->requests.free_count == 0) {
-        uint32_t cap = front->requests.slot_cap ? front->requests.slot_cap * 2 : 256;
-        front->requests.slots = realloc(front->requests.slots, cap * sizeof(void *));
-        front->requests.free_slots =
-            realloc(front->requests.free_slots, cap * sizeof(front->requests.free_slots[0]));
-        front->requests.generations =
-            realloc(front->requests.generations, cap * sizeof(front->requests.generations[0]));
-        CHECK(front->requests.slots && front->requests.free_slots && front->requests.generations);
-        for (uint32_t i = cap; i-- > front->requests.slot_cap;) {
-            front->requests.slots[i] = NULL;
-            front->requests.generations[i] = 1;
-            front->requests.free_slots[front->requests.free_count++] = i;
-        }
-        front->requests.slot_cap = cap;
+    struct request_table *table = &self->front->requests;
+    if (!table->first_free) {
+        table->slots =
+            array_grow(table->slots, table->slot_count, &table->slot_cap, sizeof(table->slots[0]));
+        table->slots[table->slot_count++] = (struct request_slot){.generation = 1};
+        table->first_free = (uint32_t)table->slot_count;
     }
-    self->slot = front->requests.free_slots[--front->requests.free_count];
-    self->generation = front->requests.generations[self->slot];
-    front->requests.slots[self->slot] = self;
+    self->slot = table->first_free - 1;
+    struct request_slot *slot = &table->slots[self->slot];
+    table->first_free = slot->next_free;
+    slot->request = self;
+    self->generation = slot->generation;
+}
+
+static void slot_release(const struct request *self)
+{
+    struct request_table *table = &self->front->requests;
+    table->slots[self->slot] = (struct request_slot){
+        .generation = token_next_generation(self->generation), .next_free = table->first_free};
+    table->first_free = self->slot + 1;
 }
 
 uint64_t request_token(const struct request *self)
@@ -48,9 +50,9 @@ uint64_t request_token(const struct request *self)
 struct request *request_of_token(struct front *front, uint64_t token)
 {
     uint32_t slot = (uint32_t)(token >> 32) & TOKEN_SLOT_MASK;
-    if (slot >= front->requests.slot_cap)
+    if (slot >= front->requests.slot_count)
         return NULL;
-    struct request *request = front->requests.slots[slot];
+    struct request *request = front->requests.slots[slot].request;
     return request && request->generation == (uint32_t)token ? request : NULL;
 }
 
@@ -114,9 +116,7 @@ void request_free(struct request *self)
     free(self->kept);
     free(self->access.long_name);
     buf_done(&self->held);
-    front->requests.slots[self->slot] = NULL;
-    front->requests.generations[self->slot] = token_next_generation(self->generation);
-    front->requests.free_slots[front->requests.free_count++] = self->slot;
+    slot_release(self);
     struct arena arena = self->arena;
     arena_reset(&arena);
     memset(self, 0, sizeof(*self));
@@ -184,13 +184,11 @@ void requests_free_spares(struct front *front)
 
 void requests_done(struct front *front)
 {
-    for (uint32_t i = 0; i < front->requests.slot_cap; i++)
-        if (front->requests.slots[i])
-            request_free(front->requests.slots[i]);
+    for (size_t i = 0; i < front->requests.slot_count; i++)
+        if (front->requests.slots[i].request)
+            request_free(front->requests.slots[i].request);
     requests_free_spares(front);
     free(front->requests.slots);
-    free(front->requests.free_slots);
-    free(front->requests.generations);
     front->requests = (struct request_table){0}; /* late replies find nothing */
 }
 

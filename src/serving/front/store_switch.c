@@ -25,9 +25,9 @@
 
 static void for_each_request(struct front *self, void (*what)(struct request *request))
 {
-    for (uint32_t i = 0; i < self->requests.slot_cap; i++)
-        if (self->requests.slots[i])
-            what(self->requests.slots[i]);
+    for (size_t i = 0; i < self->requests.slot_count; i++)
+        if (self->requests.slots[i].request)
+            what(self->requests.slots[i].request);
 }
 
 /* Frees the request now. Its call may stay for as long as the client does not read. */

@@ -1,5 +1,6 @@
 #include "status/reply.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <stdatomic.h>
@@ -23,8 +24,7 @@ void status_reply_send(struct request *request, unsigned status, const char *hea
         {BYTES_LIT("Referrer-Policy"), BYTES_LIT("no-referrer")},
         {BYTES_LIT("Cache-Control"), BYTES_LIT("no-store")},
     };
-    http_response_begin(request->exchange, status, headers, sizeof(headers) / sizeof(headers[0]),
-                        body.len);
+    http_response_begin(request->exchange, status, headers, COUNT(headers), body.len);
     http_response_body(request->exchange, body);
     http_response_end(request->exchange);
     request->state = REQUEST_ANSWERED;

@@ -1,6 +1,7 @@
 #include "status/parts.h"
 
 #include "api/examine.h"
+#include "base/array.h"
 #include "base/chronicle.h"
 #include "base/clock.h"
 #include "base/etcd_version.h"
@@ -26,7 +27,7 @@ static const char *const shown_prefixes[] = {
 
 static bool is_shown(const struct metric *metric)
 {
-    for (size_t i = 0; i < sizeof(shown_prefixes) / sizeof(shown_prefixes[0]); i++)
+    for (size_t i = 0; i < COUNT(shown_prefixes); i++)
         if (bytes_has_prefix(bytes_str(metric->name), bytes_str(shown_prefixes[i])))
             return true;
     return false;

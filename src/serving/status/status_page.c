@@ -8,6 +8,7 @@
  *    token never leaves its member. */
 #include "status/status_page.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "front/audit.h"
 #include "front/gateway.h"
@@ -37,7 +38,7 @@ static const char *type_of(const struct file *file)
 
 static void send_file(struct request *request, struct bytes name)
 {
-    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+    for (size_t i = 0; i < COUNT(files); i++) {
         if (bytes_equal(name, bytes_str(files[i].name))) {
             status_reply_send(request, 200, "Content-Type", type_of(&files[i]),
                               bytes_of(files[i].data, files[i].len));
@@ -101,7 +102,7 @@ static const struct question *question_at(struct bytes path)
 {
     const struct question *question = questions;
     while (!bytes_equal(path, bytes_str(question->path)))
-        CHECK(++question < questions + sizeof(questions) / sizeof(questions[0]));
+        CHECK(++question < questions + COUNT(questions));
     return question;
 }
 

@@ -1,3 +1,4 @@
+#include "base/array.h"
 #include "base/bug.h"
 #include "watch/watch_internal.h"
 
@@ -21,13 +22,7 @@ struct watch_stream *watch_stream_new(struct watch_hub *hub, void *owner)
     if (hub->free_stream_count) {
         self->number = hub->free_streams[--hub->free_stream_count];
     } else {
-        if (hub->stream_next >= hub->stream_cap) {
-            hub->stream_cap = hub->stream_cap ? hub->stream_cap * 2 : 64;
-            hub->streams = realloc(hub->streams, hub->stream_cap * sizeof(void *));
-            hub->free_streams =
-                realloc(hub->free_streams, hub->stream_cap * sizeof(hub->free_streams[0]));
-            CHECK(hub->streams && hub->free_streams);
-        }
+        hub->streams = array_grow(hub->streams, hub->stream_next, &hub->stream_cap, sizeof(void *));
         self->number = hub->stream_next++;
     }
     hub->streams[self->number] = self;
@@ -51,6 +46,8 @@ static void stream_bury(struct watch_hub *hub, struct watch_stream *self)
 {
     list_remove(&self->node);
     hub->streams[self->number] = NULL;
+    hub->free_streams = array_grow(hub->free_streams, hub->free_stream_count, &hub->free_stream_cap,
+                                   sizeof(self->number));
     hub->free_streams[hub->free_stream_count++] = self->number;
     watch_numbers_done(&self->waiting);
     watch_numbers_done(&self->unserved);

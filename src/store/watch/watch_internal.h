@@ -52,7 +52,8 @@ static_assert(sizeof(struct watcher) == 32, "memory a watcher");
 /* A queue of numbers. Entries may be stale and are checked when they are used. */
 struct watch_numbers {
     uint32_t *items;
-    uint32_t first, count, cap;
+    uint32_t first, count;
+    size_t cap;
 };
 void watch_numbers_push(struct watch_numbers *self, uint32_t number);
 /* Takes the oldest entry. There must be one. */
@@ -302,9 +303,9 @@ struct watch_hub {
     struct watch_ranges ranges;
     struct watch_slab watchers;
     struct watch_stream **streams; /* by number, from 1 */
-    uint32_t stream_cap, stream_next;
     uint32_t *free_streams;
-    uint32_t free_stream_count;
+    uint32_t stream_next, free_stream_count;
+    size_t stream_cap, free_stream_cap;
     struct list dying, wishes;
     struct list ready;        /* streams that take more, with watchers that wait */
     struct list kept;         /* streams that were up to date not long ago, oldest first */

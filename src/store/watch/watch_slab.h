@@ -4,6 +4,7 @@
  * Thread: one at a time.  Owns: its chunks, given back at the end. */
 #pragma once
 
+#include "base/array.h"
 #include "base/check.h"
 
 #include <stdint.h>
@@ -15,7 +16,7 @@
 struct watch_slab {
     uint8_t **chunks;
     size_t item_bytes;
-    uint32_t chunk_count, chunk_cap;
+    size_t chunk_count, chunk_cap;
     uint32_t next; /* never used from here on */
     uint32_t free; /* first of the list; 0: none */
 };
@@ -40,11 +41,8 @@ static inline void *watch_slab_at(const struct watch_slab *self, uint32_t number
 
 static inline void watch_slab_grow(struct watch_slab *self)
 {
-    if (self->chunk_count == self->chunk_cap) {
-        self->chunk_cap = self->chunk_cap ? self->chunk_cap * 2 : 8;
-        self->chunks = realloc(self->chunks, self->chunk_cap * sizeof(self->chunks[0]));
-        CHECK(self->chunks);
-    }
+    self->chunks =
+        array_grow(self->chunks, self->chunk_count, &self->chunk_cap, sizeof(self->chunks[0]));
     uint8_t *chunk = malloc(self->item_bytes * WATCH_SLAB_CHUNK);
     CHECK(chunk);
     self->chunks[self->chunk_count++] = chunk;

@@ -1,19 +1,17 @@
 /* A watcher's place: in its stream's table, and in the lists of those that are live, wait or walk.
  */
+#include "base/array.h"
 #include "base/bug.h"
 #include "base/check.h"
-#include "base/hash.h"
 #include "watch/watch_internal.h"
+
+#include "base/hash.h"
 
 /* ── Numbers ────────────────────────────────────────────────────────────────────────────────── */
 
 void watch_numbers_push(struct watch_numbers *self, uint32_t number)
 {
-    if (self->first + self->count == self->cap) {
-        self->cap = self->cap ? self->cap * 2 : 16;
-        self->items = realloc(self->items, self->cap * sizeof(self->items[0]));
-        CHECK(self->items);
-    }
+    self->items = array_grow(self->items, self->first + self->count, &self->cap, sizeof(number));
     self->items[self->first + self->count++] = number;
 }
 

@@ -1,5 +1,6 @@
 #include "offline/snapshot_file.h"
 
+#include "base/array.h"
 #include "base/crc.h"
 #include "base/map.h"
 #include "io/dir.h"
@@ -38,7 +39,7 @@ static bool is_compressed(struct bytes file)
 {
     static const char *const magics[] = {"\x1f\x8b", "\x28\xb5\x2f\xfd", "\xfd\x37zXZ", "BZh",
                                          "PK\3\4"};
-    for (size_t i = 0; i < sizeof(magics) / sizeof(magics[0]); i++)
+    for (size_t i = 0; i < COUNT(magics); i++)
         if (bytes_has_prefix(file, bytes_str(magics[i])))
             return true;
     return false;
