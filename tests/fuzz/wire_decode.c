@@ -42,8 +42,9 @@ static void quote(const ProtobufCMessage *msg, struct arena *arena)
     static const char *const names[] = {"key", "name", "ID", "lease", "target", "peerURLs", NULL};
     struct buf AUTO(buf_done) line = {0};
     const struct json *tree;
-    bool is_whole;
-    CHECK(err_ok(wire_json_write_excerpt(msg, names, 200, &line, &is_whole)));
+    struct json_writer json = {&line, WIRE_JSON_GATEWAY};
+    json_put_excerpt(&json, NULL, msg, names, 200);
+    CHECK(err_ok(json.failure));
     CHECK(!memchr(line.data, '\n', line.len));
     CHECK(err_ok(json_read_first(buf_bytes(&line), 100, arena, &tree)));
 }

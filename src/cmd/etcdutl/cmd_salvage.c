@@ -3,6 +3,7 @@
 #include "offline/files.h"
 #include "offline/salvage.h"
 #include "tool/progress.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
@@ -19,6 +20,17 @@ const struct flag salvage_flags[] = {
     {0},
 };
 #undef O
+
+static void print_json(const struct salvage_result *result)
+{
+    AUTO(buf_done) struct buf line = {0};
+    struct json_writer json = json_writer_of(&line);
+    json_begin_object(&json, NULL);
+    json_put_int(&json, "revision", result->revision);
+    json_put_uint(&json, "index", result->index);
+    json_end_object(&json);
+    json_print_line(&json, stdout);
+}
 
 static void report_what_it_may_lack(const struct salvage_result *result)
 {
@@ -70,8 +82,7 @@ int etcdutl_run_salvage(struct ctl *ctl, const void *opaque, struct strings args
     if (leaves_log_out && !result.newer_db)
         (void)fprintf(stderr, "Warning: %s\n", why);
     if (strcmp(ctl->options.write_out, "json") == 0)
-        (void)printf("{\"revision\":%" PRId64 ",\"index\":%" PRIu64 "}\n", result.revision,
-                     result.index);
+        print_json(&result);
     else
         (void)printf("Wrote %s with revision %" PRId64 " (entry %" PRIu64 ") from %s\n",
                      salvage.file, result.revision, result.index, result.store_dir);

@@ -3,6 +3,7 @@
 
 #include "base/time_text.h"
 #include "wire/json_tree.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -97,6 +98,15 @@ static err get_number(const struct json *object, const char *key, int64_t *ret_n
         return ERR_SYNTAX;
     *ret_number = json_int64(value);
     return OK;
+}
+
+void peer_hash_request_write(int64_t revision, struct buf *out)
+{
+    struct json_writer json = json_writer_of(out);
+    json_begin_object(&json, NULL);
+    json_put_int(&json, "revision", revision);
+    json_end_object(&json);
+    CHECK(err_ok(json.failure));
 }
 
 err peer_hash_request_parse(struct bytes json, int64_t *ret_revision)

@@ -99,8 +99,8 @@ void peers_ask_hash(struct peers *self, const struct member *member, int64_t rev
     list_push(&hashes->asked, &question->node);
     hashes->asked_count++;
     struct http_header headers[REQUEST_HEADERS_MAX];
-    char body[48];
-    (void)snprintf(body, sizeof(body), "{\"revision\":%" PRId64 "}", revision);
+    AUTO(buf_done) struct buf body = {0};
+    peer_hash_request_write(revision, &body);
     const struct peer_request_config request = {
         .urls = member->peer_urls.items,
         .url_count = member->peer_urls.count,
@@ -108,7 +108,7 @@ void peers_ask_hash(struct peers *self, const struct member *member, int64_t rev
                  .target = BYTES_LIT(PATH),
                  .headers = headers,
                  .header_count = peer_request_headers(self, NULL, JSON, headers),
-                 .body = bytes_str(body),
+                 .body = buf_bytes(&body),
                  .timeout_ms = self->read_timeout_ms},
         .done = answered,
         .ctx = question};

@@ -110,6 +110,8 @@ struct peer_hash {
     int64_t hash_revision;         /* of what was hashed; etcd before 3.6 does not say */
     struct peer_progress progress; /* when it answered; also beside an error */
 };
+/* Appends the body of a request for /members/hashkv. `out` has no limit. */
+void peer_hash_request_write(int64_t revision, struct buf *out);
 /* Fails: ERR_SYNTAX. */
 err peer_hash_parse(struct bytes json, struct peer_hash *ret_hash);
 

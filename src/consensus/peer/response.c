@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/release.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -112,13 +113,14 @@ static bool is_forced_out(struct peers *self, const struct http_exchange *exchan
     return histories_differ(ours, &theirs) || (ours->is_forced && (!ours->id || !theirs.id));
 }
 
+#define REMOVED_TEXT "cannot process message from removed member"
+
 void peer_serve_removed(struct peers *self, struct http_exchange *exchange)
 {
-    char text[128];
-    (void)snprintf(text, sizeof(text),
-                   "{\"message\":\"cannot process message from removed member%s\"}",
-                   is_forced_out(self, exchange) ? FORCED_OUT_TEXT : "");
-    respond(self, exchange, 403, "application/json", bytes_str(text), true, NULL);
+    AUTO(buf_done) struct buf body = {0};
+    const char *text = is_forced_out(self, exchange) ? REMOVED_TEXT FORCED_OUT_TEXT : REMOVED_TEXT;
+    CHECK(err_ok(json_write_pair("message", text, WIRE_JSON_GO, &body)));
+    respond(self, exchange, 403, "application/json", buf_bytes(&body), true, NULL);
 }
 
 void peer_serve_gone(struct peers *self, struct http_exchange *exchange)

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/time_text.h"
+#include "wire/json_writer.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -245,12 +246,17 @@ static void http_begin(void *ctx, struct http_exchange *exchange)
 static void serve_probe(struct peers *self, struct http_exchange *exchange)
 {
     char now[TIME_TEXT_BYTES];
-    char text[TIME_TEXT_BYTES + 32];
     (void)peer_request_is_foreign(self, exchange); /* so both sides compare their histories */
     time_text_format(clock_wall_ns(), now);
-    int n = snprintf(text, sizeof(text), "{\"OK\":true,\"Now\":\"%s\"}\n", now);
+    AUTO(buf_done) struct buf body = {0};
+    struct json_writer json = json_writer_of(&body);
+    json_begin_object(&json, NULL);
+    json_put_bool(&json, "OK", true);
+    json_put_text(&json, "Now", now);
+    json_end_object(&json);
+    CHECK(err_ok(json_end_line(&json)));
     peer_serve_body_at(self, exchange, self->handler.view(self->ctx)->applied_index, TEXT_PLAIN,
-                       bytes_of(text, (size_t)n));
+                       buf_bytes(&body));
 }
 
 static void http_request(void *ctx, struct http_exchange *exchange, struct bytes body)

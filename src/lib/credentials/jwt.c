@@ -79,7 +79,12 @@ err jwt_sign(const struct jwt *self, const struct jwt_claims *claims, int64_t no
 {
     struct buf AUTO(buf_done) json = {.limit = JWT_BYTES_MAX};
     struct buf AUTO(buf_done) token = {.limit = JWT_BYTES_MAX};
-    TRY(buf_printf(&json, "{\"alg\":\"%s\",\"typ\":\"JWT\"}", jwt_key_method(&self->key)));
+    struct json_writer header = json_writer_of(&json);
+    json_begin_object(&header, NULL);
+    json_put_text(&header, "alg", jwt_key_method(&self->key));
+    json_put_text(&header, "typ", "JWT");
+    json_end_object(&header);
+    TRY(header.failure);
     TRY(write_part(buf_bytes(&json), &token));
     TRY(buf_append(&token, BYTES_LIT(".")));
 

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "io/worker.h"
+#include "wire/json_writer.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -126,12 +127,17 @@ static void log_losses(void)
 
 static bool report_losses(void)
 {
-    char line[64];
     if (self.lost == 0)
         return true;
-    (void)snprintf(line, sizeof(line), "%s{\"lost\":%" PRIu64 "}\n", self.torn ? "\n" : "",
-                   self.lost);
-    if (write_out(bytes_str(line)).len > 0)
+    AUTO(buf_done) struct buf line = {0};
+    struct json_writer json = json_writer_of(&line);
+    if (self.torn)
+        (void)json_end_line(&json);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "lost", self.lost);
+    json_end_object(&json);
+    CHECK(err_ok(json_end_line(&json)));
+    if (write_out(buf_bytes(&line)).len > 0)
         return false;
     log_losses();
     return true;

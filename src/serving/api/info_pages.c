@@ -7,7 +7,7 @@
 #include "base/metrics.h"
 #include "conns/compressed.h"
 #include "front/pages.h"
-#include "wire/json_writer.h"
+#include "state/version_page.h"
 
 /* The metrics page is written in slices of this size, so that other requests need not wait. */
 #define METRICS_SLICE_BYTES ((size_t)16 << 10)
@@ -26,18 +26,9 @@ static atomic_uint compressing_count;
 static void serve_version(struct request *request, struct bytes request_body)
 {
     const struct replica_view *view = front_view(request->front);
-    char cluster[CLUSTER_VERSION_TEXT_MAX], storage[CLUSTER_VERSION_TEXT_MAX];
-    struct buf body;
-    buf_init(&body, 4096);
-    struct json_writer json = json_writer_of(&body);
-    json_begin_object(&json, NULL);
-    json_put_text(&json, "etcdserver", ETCD_VERSION);
-    json_put_text(&json, "etcdcluster", cluster_version_text(view->version, cluster));
-    json_put_text(&json, "storage",
-                  view->storage_version.major ? cluster_version_text(view->storage_version, storage)
-                                              : "unknown");
-    json_end_object(&json);
-    pages_answer_buf(request, 200, "application/json", &body, json.failure);
+    struct buf body = {0};
+    err e = version_page_write(ETCD_VERSION, view->version, view->storage_version, &body);
+    pages_answer_buf(request, 200, "application/json", &body, e);
 }
 
 /* The metrics that etcd keeps about the metrics page itself. */

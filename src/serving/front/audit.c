@@ -5,12 +5,17 @@
 #include "base/clock.h"
 #include "front/service.h"
 #include "observe/audit_log.h"
-#include "wire/json.h"
 #include "wire/json_excerpt.h"
 #include "wire/txn.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <time.h>
+
+struct audit_record {
+    struct buf text;
+    struct json_writer json;
+};
 
 /* A method that is not named here is recorded. A snapshot changes nothing, but takes all data. */
 static const char *const reading_methods[] = {
@@ -38,17 +43,13 @@ static bool is_recorded(const struct method *method, const ProtobufCMessage *mes
     return true;
 }
 
-static err write_text(const char *name, struct bytes text, struct buf *out)
+static void put_text(struct json_writer *json, const char *name, struct bytes text)
 {
-    TRY(buf_append(out, BYTES_LIT(",\"")));
-    TRY(buf_append(out, bytes_str(name)));
-    TRY(buf_append(out, BYTES_LIT("\":")));
-    if (text.len > WIRE_EXCERPT_FIELD_BYTES)
-        text.len = WIRE_EXCERPT_FIELD_BYTES;
-    return wire_json_write_string(text, WIRE_JSON_GATEWAY, out);
+    text.len = MIN(text.len, JSON_EXCERPT_FIELD_BYTES);
+    json_put_string(json, name, text);
 }
 
-static err write_time(struct buf *out)
+static void put_time(struct json_writer *json)
 {
     uint64_t now_ns = clock_wall_ns();
     time_t seconds = (time_t)(now_ns / NS_PER_S);
@@ -56,45 +57,42 @@ static err write_time(struct buf *out)
     char date[32] = "";
     if (gmtime_r(&seconds, &parts))
         (void)strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &parts);
-    return buf_printf(out, "{\"ts\":\"%s.%06uZ\"", date, (unsigned)(now_ns % NS_PER_S / 1000));
-}
-
-static err write_beginning(const struct request *request, const ProtobufCMessage *message,
-                           struct buf *out)
-{
-    TRY(write_time(out));
-    TRY(write_text("address", bytes_str(request->conn ? request->conn->audit_address : ""), out));
-    if (!request->method) { /* the query may hold a value, so only the path is taken */
-        TRY(write_text("method", http_exchange_method(request->exchange), out));
-        return write_text("path", request->path, out);
-    }
-    TRY(write_text("method", bytes_str(request->method->name), out));
-    if (!message)
-        return OK;
-    bool whole;
-    TRY(buf_append(out, BYTES_LIT(",\"request\":")));
-    TRY(wire_json_write_excerpt(message, recorded_fields, audit_log_record_bytes, out, &whole));
-    return whole ? OK : buf_append(out, BYTES_LIT(",\"truncated\":true"));
+    json_put_quoted(json, "ts", "%s.%06uZ", date, (unsigned)(now_ns % NS_PER_S / 1000));
 }
 
 static void begin(struct request *request, const ProtobufCMessage *message)
 {
     if (request->audit)
         return;
-    request->audit = calloc(1, sizeof(*request->audit));
-    CHECK(request->audit && err_ok(write_beginning(request, message, request->audit)));
+    struct audit_record *record = request->audit = calloc(1, sizeof(*record));
+    CHECK(record);
+    struct json_writer *json = &record->json;
+    *json = (struct json_writer){&record->text, WIRE_JSON_GATEWAY};
+    json_begin_object(json, NULL);
+    put_time(json);
+    put_text(json, "address", bytes_str(request->conn ? request->conn->audit_address : ""));
+    if (!request->method) { /* the query may hold a value, so only the path is taken */
+        put_text(json, "method", http_exchange_method(request->exchange));
+        put_text(json, "path", request->path);
+        return;
+    }
+    json_put_text(json, "method", request->method->name);
+    if (message &&
+        !json_put_excerpt(json, "request", message, recorded_fields, audit_log_record_bytes))
+        json_put_bool(json, "truncated", true);
 }
 
 static void finish(struct request *request, struct bytes result)
 {
-    struct buf *record = request->audit;
-    CHECK(err_ok(write_text("user", request->access.caller.name, record)) &&
-          err_ok(write_text("result", result, record)) &&
-          err_ok(buf_append(record, BYTES_LIT("}"))));
-    audit_log_write(buf_bytes(record));
+    struct audit_record *record = TAKE(request->audit);
+    put_text(&record->json, "user", request->access.caller.name);
+    put_text(&record->json, "result", result);
+    json_end_object(&record->json);
+    CHECK(err_ok(record->json.failure));
+    audit_log_write(buf_bytes(&record->text));
     request->audited = true;
-    buf_done(record);
-    free(TAKE(request->audit));
+    buf_done(&record->text);
+    free(record);
 }
 
 void audit_connection(struct front_conn *conn)

@@ -84,23 +84,23 @@ struct request {
     uint32_t slot, generation;
     enum request_state state;
     enum request_credit credit;
-    bool source_pending;    /* rpc holds the answer's data source, which may outlive the call */
-    bool wants_leader;      /* a stream that ends if there is no leader for long */
-    bool streaming;         /* an exchange whose response has begun */
-    bool owes_answer;       /* a stream with a message whose answer a stop waits for */
-    bool needs_space;       /* its next proposal counts against the quota */
-    bool until_swept;       /* a physical compaction: answered when it has finished */
-    bool hides_codes;       /* errors have the code Unknown, but for a deadline and ERR_DECLINED */
-    bool asked;             /* it has been at the core at least once */
-    bool may_have_effect;   /* one of its proposals may be in a log */
-    bool given_up;          /* by its client */
-    bool deferred;          /* it has waited for its turn to have its token checked */
-    bool only_reads;        /* a transaction that writes nothing */
-    bool canonical;         /* raw is exactly as our encoder would write it */
-    bool is_small;          /* by the message with which it asked for credit */
-    bool audited;           /* the audit log has a record of it */
-    struct buf *audit;      /* a record that waits for the outcome, or NULL */
-    uint64_t auth_revision; /* for its next proposal, as in replica_proposal */
+    bool source_pending;  /* rpc holds the answer's data source, which may outlive the call */
+    bool wants_leader;    /* a stream that ends if there is no leader for long */
+    bool streaming;       /* an exchange whose response has begun */
+    bool owes_answer;     /* a stream with a message whose answer a stop waits for */
+    bool needs_space;     /* its next proposal counts against the quota */
+    bool until_swept;     /* a physical compaction: answered when it has finished */
+    bool hides_codes;     /* errors have the code Unknown, but for a deadline and ERR_DECLINED */
+    bool asked;           /* it has been at the core at least once */
+    bool may_have_effect; /* one of its proposals may be in a log */
+    bool given_up;        /* by its client */
+    bool deferred;        /* it has waited for its turn to have its token checked */
+    bool only_reads;      /* a transaction that writes nothing */
+    bool canonical;       /* raw is exactly as our encoder would write it */
+    bool is_small;        /* by the message with which it asked for credit */
+    bool audited;         /* the audit log has a record of it */
+    struct audit_record *audit; /* it waits for the outcome; or NULL */
+    uint64_t auth_revision;     /* for its next proposal, as in replica_proposal */
     uint64_t begin_ns;
     uint64_t range_ns;  /* when a range began to read; 0: not yet, or not a range */
     size_t bytes;       /* counted against the limits: the arena and `kept` */

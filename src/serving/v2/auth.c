@@ -349,7 +349,8 @@ static void serve_switch(struct request *request, struct bytes body)
     self->is_switch = true;
     if (v2_method_is(request, "GET"))
         answer(request, 200,
-               buf_printf(&self->out, "{\"enabled\":%s}", enabled ? "true" : "false"));
+               buf_append(&self->out, enabled ? BYTES_LIT("{\"enabled\":true}")
+                                              : BYTES_LIT("{\"enabled\":false}")));
     else
         admit(request, true);
 }

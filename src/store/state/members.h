@@ -105,6 +105,8 @@ struct membership *membership_with_member(const struct membership *self,
 
 /* JSON of one member as buckets and contexts have it. Fails: ERR_LIMIT of the buffer. */
 err member_put_json(const struct member *self, struct buf *out);
+/* The peer port's page /members: an array of those, and a newline. */
+err membership_put_page(const struct membership *self, struct buf *out);
 /* JSON of attributes as the v2 form of publishing has it: {"name":"n","clientURLs":["u"]}. */
 err member_put_attributes_json(const struct member *self, struct buf *out);
 /* JSON of raft attributes as the v2 store has it: {"peerURLs":["u"],"isLearner":true}. */

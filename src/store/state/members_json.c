@@ -14,20 +14,35 @@ static void put_attributes(struct json_writer *json, const struct member *self)
         json_put_texts(json, "clientURLs", self->client_urls.items, self->client_urls.count);
 }
 
+static void put_member(struct json_writer *json, const struct member *self)
+{
+    json_begin_object(json, NULL);
+    json_put_uint(json, "id", self->id);
+    if (self->peer_urls.count)
+        json_put_texts(json, "peerURLs", self->peer_urls.items, self->peer_urls.count);
+    else
+        json_put_null(json, "peerURLs");
+    if (self->learner)
+        json_put_bool(json, "isLearner", true);
+    put_attributes(json, self);
+    json_end_object(json);
+}
+
 err member_put_json(const struct member *self, struct buf *out)
 {
     struct json_writer json = json_writer_of(out);
-    json_begin_object(&json, NULL);
-    json_put_uint(&json, "id", self->id);
-    if (self->peer_urls.count)
-        json_put_texts(&json, "peerURLs", self->peer_urls.items, self->peer_urls.count);
-    else
-        json_put_null(&json, "peerURLs");
-    if (self->learner)
-        json_put_bool(&json, "isLearner", true);
-    put_attributes(&json, self);
-    json_end_object(&json);
+    put_member(&json, self);
     return json.failure;
+}
+
+err membership_put_page(const struct membership *self, struct buf *out)
+{
+    struct json_writer json = json_writer_of(out);
+    json_begin_array(&json, NULL);
+    for (size_t i = 0; i < self->count; i++)
+        put_member(&json, &self->members[i]);
+    json_end_array(&json);
+    return json_end_line(&json);
 }
 
 err member_put_raft_attributes_json(const struct member *self, struct buf *out)

@@ -3,6 +3,7 @@
 #include "base/array.h"
 #include "base/size.h"
 #include "doctor/adapter.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
@@ -51,10 +52,16 @@ void doctor_check(const struct reports *reports, const struct host_facts *host,
     }
     for (size_t i = 0; host && i < host->kept_count; i++) {
         const struct host_folder *folder = &host->kept[i];
-        const char *values = TEXT(&self, "{\"bytes\":%" PRIu64 ",\"age_seconds\":%" PRId64 "}",
-                                  folder->bytes, folder->age_s);
-        findings_add(out, (struct finding){FINDING_OK, "set-aside", host->name,
-                                           host_folder_text(folder, out->arena), .values = values});
+        AUTO(buf_done) struct buf values = {0};
+        struct json_writer json = json_writer_of(&values);
+        json_begin_object(&json, NULL);
+        json_put_uint(&json, "bytes", folder->bytes);
+        json_put_int(&json, "age_seconds", folder->age_s);
+        json_end_object(&json);
+        findings_add(out,
+                     (struct finding){FINDING_OK, "set-aside", host->name,
+                                      host_folder_text(folder, out->arena),
+                                      .values = arena_copy_str(out->arena, buf_bytes(&values))});
     }
 }
 

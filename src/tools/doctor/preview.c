@@ -10,6 +10,7 @@
 #include "io/disk.h"
 #include "io/read_only.h"
 #include "storage/disk_need.h"
+#include "wire/json_writer.h"
 
 #include <inttypes.h>
 
@@ -169,9 +170,14 @@ static void report_log_end(struct host *host, const struct observation *seen)
     const char *text =
         TEXT("its log ends at term %" PRIu64 ", entry %" PRIu64 ", in cluster %" PRIx64,
              log->last_term, log->last_index, seen->boot->cluster_id);
-    const char *values =
-        TEXT("{\"term\":%" PRIu64 ",\"index\":%" PRIu64 ",\"cluster_id\":\"%" PRIx64 "\"}",
-             log->last_term, log->last_index, seen->boot->cluster_id);
+    AUTO(buf_done) struct buf figures = {0};
+    struct json_writer json = json_writer_of(&figures);
+    json_begin_object(&json, NULL);
+    json_put_uint(&json, "term", log->last_term);
+    json_put_uint(&json, "index", log->last_index);
+    json_put_quoted(&json, "cluster_id", "%" PRIx64, seen->boot->cluster_id);
+    json_end_object(&json);
+    const char *values = arena_copy_str(&host->arena, buf_bytes(&figures));
     findings_add(&host->facts.start,
                  (struct finding){FINDING_OK, "log-end", host->facts.name, text, .values = values});
 }

@@ -263,8 +263,10 @@ static bool get_hash(struct witness *self, int64_t revision, struct peer_hash *r
                      bool *lacks_page)
 {
     struct client_page page;
-    bool got = get(self, self->url, "/members/hashkv", TEXT("{\"revision\":%" PRId64 "}", revision),
-                   &page);
+    AUTO(buf_done) struct buf body = {0};
+    peer_hash_request_write(revision, &body);
+    bool got = get(self, self->url, "/members/hashkv",
+                   arena_copy_str(self->arena, buf_bytes(&body)), &page);
     *lacks_page = page.status == 404;
     return got &&
            (err_ok(peer_hash_parse(page.body, ret_hash)) || fail(self, "its answer is no hash"));
