@@ -13,6 +13,7 @@ process_tests += [
   ['origin-founder', 'ordinary', [files('founder_test.py'), etcd_exe]],
   ['origin-forcing', 'ordinary', [files('forcing_test.py'), etcd_exe, etcdctl_exe, disk_fault]],
   ['origin-jump', 'ordinary', [files('jump_test.py'), etcd_exe, etcdutl_exe, disk_fault]],
+  ['origin-kept-forcings', 'ordinary', [files('kept_forcings_test.py'), etcd_exe]],
   ['origin-force-command', 'ordinary', [files('force_command_test.py'), etcd_exe, disk_fault]],
   ['origin-forced-learner', 'ordinary', [files('forced_learner_test.py'), etcd_exe, etcdutl_exe]],
   ['origin-forced-learner-3.7', 'release', [files('forced_learner_test.py'), etcd_exe, etcdutl_exe, 'etcd-3.7']],
