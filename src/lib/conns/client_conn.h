@@ -25,7 +25,7 @@ struct client_conn {
     size_t large_bytes;        /* granted to its messages */
 
     /* event_queue.c */
-    struct list event_node;   /* in event_queue.conns */
+    struct list event_node;   /* in a list of event_queue */
     uint64_t events_sent_ns;  /* when it last left that queue */
     uint64_t events_since_ns; /* when it last entered it */
 

@@ -28,9 +28,9 @@ constexpr size_t CONN_BYTES_MAX = 32 << 10;
  * as if their clients did not read (rpc_limits.crowded_bytes). */
 constexpr size_t BOUND_PARTS = 8;
 
-static struct client_conn *first_of(const struct event_queue *self)
+static struct client_conn *first_of(const struct list *conns)
 {
-    return self->count ? LIST_ENTRY(self->conns.next, struct client_conn, event_node) : NULL;
+    return list_empty(conns) ? NULL : LIST_ENTRY(conns->next, struct client_conn, event_node);
 }
 
 bool event_queue_accepts(const struct client_conn *conn)
@@ -58,25 +58,43 @@ void event_queue_add(struct client_conn *conn)
     rpc_conn_postpone(conn->rpc);
     if (!list_empty(&conn->event_node))
         return;
-    const struct client_conn *first = first_of(self);
-    if (first && conn->events_sent_ns < first->events_sent_ns)
-        list_push_front(&self->conns, &conn->event_node);
-    else
-        list_push(&self->conns, &conn->event_node);
+    list_push(&self->prompt, &conn->event_node);
     conn->events_since_ns = self->clock_ns ?: (self->clock_ns = clock_mono_ns());
     self->count++;
 }
 
-/* When the first connection is to be written. */
-static uint64_t due_ns(const struct event_queue *self)
+/* When the first connection of the list is to be written; never if it has none. */
+static uint64_t due_ns(const struct event_queue *self, const struct list *conns)
 {
-    const struct client_conn *first = first_of(self);
+    const struct client_conn *first = first_of(conns);
+    if (!first)
+        return UINT64_MAX;
     uint64_t round_ns = self->count * self->write_ns;
     if (self->is_behind)
         return first->events_since_ns + MIN(BEHIND_ROUNDS * round_ns, WAIT_NS_MAX);
     bool waits = PERIOD_ROUNDS * round_ns >= PERIOD_NS_MIN &&
                  first->events_since_ns <= first->events_sent_ns + round_ns * BUSY_TENTHS / 10;
     return waits ? first->events_sent_ns + MIN(PERIOD_ROUNDS * round_ns, WAIT_NS_MAX) : 0;
+}
+
+static void pace_busy_conns(struct event_queue *self, uint64_t now_ns)
+{
+    struct client_conn *first;
+    while (!self->is_behind && (first = first_of(&self->prompt)) &&
+           due_ns(self, &self->prompt) > now_ns) {
+        list_remove(&first->event_node);
+        list_push(&self->paced, &first->event_node);
+    }
+}
+
+/* NULL if none is due. The two lists take turns, so that neither starves. */
+static struct client_conn *next_due(struct event_queue *self, uint64_t now_ns)
+{
+    pace_busy_conns(self, now_ns);
+    bool is_prompt_due = due_ns(self, &self->prompt) <= now_ns;
+    if (due_ns(self, &self->paced) <= now_ns && (!is_prompt_due || self->released % 2))
+        return first_of(&self->paced);
+    return is_prompt_due ? first_of(&self->prompt) : NULL;
 }
 
 /* Unlike the time of day, it stands still while another process has the processor. */
@@ -94,8 +112,8 @@ void event_queue_release(struct client_conns *set)
     if (self->count == 0)
         return;
     uint64_t now_ns = clock_mono_ns();
-    while (self->released < CONNS_PER_PASS && self->count > 0 && due_ns(self) <= now_ns) {
-        struct client_conn *conn = first_of(self);
+    struct client_conn *conn;
+    while (self->released < CONNS_PER_PASS && (conn = next_due(self, now_ns))) {
         conn->events_sent_ns = now_ns;
         client_conn_leave_event_queue(conn);
         client_conn_has_output(conn);
@@ -115,7 +133,9 @@ bool event_queue_arm(struct client_conns *set)
     }
     if (self->count == 0)
         return false;
-    uint64_t at_ns = due_ns(self), now_ns = clock_mono_ns();
+    uint64_t now_ns = clock_mono_ns();
+    pace_busy_conns(self, now_ns);
+    uint64_t at_ns = MIN(due_ns(self, &self->prompt), due_ns(self, &self->paced));
     if (at_ns > now_ns)
         io_loop_timer_after(set->config.loop, &self->timer, (at_ns - now_ns) / NS_PER_MS + 1);
     return at_ns <= now_ns;
@@ -127,7 +147,8 @@ static void cause_pass(void *ctx)
 
 void event_queue_init(struct client_conns *set)
 {
-    list_init(&set->events.conns);
+    list_init(&set->events.prompt);
+    list_init(&set->events.paced);
     set->events.write_ns = WRITE_NS_FIRST;
     io_timer_init(&set->events.timer, cause_pass, set);
 }

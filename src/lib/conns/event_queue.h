@@ -5,9 +5,9 @@
  * 1. A pass of the loop writes only the first few hundred connections. So the further a loop falls
  *    behind, the more events each write carries.
  * 2. While the owner has later revisions to deliver, the queue waits for those.
- * 3. If writing a crowd's events one by one would take much of the thread's time, each connection
- * is written once in a period that grows with the crowd. A few connections never wait for a timer,
- * nor does one whose last event is longer ago.
+ * 3. If writing a crowd's events one by one would take much of the thread's time, each
+ *    connection is written once in a period that grows with the crowd. A few connections never
+ *    wait for a timer, nor does one whose last event is longer ago.
  * 4. Any other output of a connection takes its events along at once, and so do many bytes.
  *
  * Thread: the loop's.  Owns: nothing. */
@@ -16,7 +16,9 @@
 #include "conns/client_conn.h"
 
 struct event_queue {
-    struct list conns; /* by event_node; those that were written longest ago come first */
+    /* By event_node, in the order of their entry. A connection enters `prompt`, and moves to
+     * `paced` if rule 3 makes it wait. So a crowd that waits holds up no lone event. */
+    struct list prompt, paced;
     unsigned count;
     bool is_behind;    /* set by the owner in each pass, for rule 2 */
     uint64_t clock_ns; /* read once in a pass; 0: not yet */

@@ -7,6 +7,8 @@ test('front-common-share', executable('front_common_share_test', 'common_share_t
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-window-loans', executable('front_window_loans_test', 'window_loans_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
+test('front-event-queue', executable('front_event_queue_test', 'event_queue_test.c',
+  dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-top-table', executable('front_top_table_test', 'top_table_test.c',
   dependencies: [front_dep, cmocka_dep]), suite: 'unit')
 test('front-refusal', executable('front_refusal_test', 'refusal_test.c',
