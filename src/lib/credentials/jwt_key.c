@@ -151,10 +151,9 @@ static err key_file_read(struct key_file *self, struct bytes path, struct buf *w
     CHECK(self->path);
     TRY(buf_reserve(&self->text, KEY_FILE_BYTES_MAX + 1));
     FILE *file = fopen(self->path, "rbe");
-    if (!file) /* The path of a private key is not shown, because it may be the key itself. */
-        return REFUSE(why, INVALID "cannot open %s: %s",
-                      self->is_private ? "the file that priv-key names" : self->path,
-                      strerror(errno));
+    if (!file) /* The path is not shown, because it may be the key itself. */
+        return REFUSE(why, INVALID "cannot open the file that %s names: %s",
+                      self->is_private ? "priv-key" : "pub-key", strerror(errno));
     self->text.len = fread(self->text.data, 1, KEY_FILE_BYTES_MAX + 1, file);
     int failure = ferror(file) ? errno : 0;
     (void)fclose(file);

@@ -338,12 +338,20 @@ static bool follows_secret(char *const *argv, unsigned index)
     return index > 0 && (is_secret_flag(argv[index - 1]) || is_secret_value(argv, index - 1));
 }
 
+/* Its value names files of keys, but may hold a key by mistake. */
+static bool is_token_flag(const char *word)
+{
+    enum config_setting which;
+    return word[0] == '-' && err_ok(config_find_flag(go_flag_name(word), &which)) &&
+           which == CONFIG_auth_token;
+}
+
 const char *config_shown_argument(struct config *self, char *const *argv, unsigned index)
 {
-    const char *word = argv[index];
-    if (is_secret_value(argv, index))
+    const char *word = argv[index], *before = index > 0 ? argv[index - 1] : "";
+    if (is_secret_value(argv, index) || (is_token_flag(before) && !strchr(before, '=')))
         return SECRET_HIDDEN;
-    return is_secret_flag(word) || config_find_swallowed(word)
+    return is_secret_flag(word) || is_token_flag(word) || config_find_swallowed(word)
                ? secret_hide_value(&self->arena, word)
                : word;
 }

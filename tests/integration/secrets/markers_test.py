@@ -126,6 +126,9 @@ def wrong_settings_of_a_member():
             ["--" + secret, "my", SETTING], ["--%s=my" % secret, SETTING], ["%s=%s" % (secret, SETTING)],
             ["---%s=%s" % (secret, SETTING)], ["--%s %s" % (secret, SETTING)], ["--%sx=%s" % (secret, SETTING)])]
         has(failed_start(variables={variable_of(secret): "a #b"}), "cannot open the audit log")  # a valid password
+    for value in SETTING, "jwt,sign-method=HS256,priv-key=" + SETTING, "jwt,sign-method=HS256,pub-key=" + SETTING:
+        starts += [{"words": ["--auth-token", value]}, {"words": ["--auth-token=" + value]},
+                   {"variables": {"ETCD_AUTH_TOKEN": value}}]
     has(failed_start(variables={"ETCD_NAME": "a\nETCD_DISCOVERY_PASSWORD=b"}), "ETCD_NAME", "missing value or quote")
     has(failed_start(["--listen-peer-urls=ftp://root:%s@host:1" % IN_URL]), "ftp://(hidden)@host:1")
     return all_of([lambda start=start: failed_start(**start) for start in starts])

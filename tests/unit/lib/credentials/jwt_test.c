@@ -205,7 +205,8 @@ static void a_secret_in_place_of_its_file_is_not_shown(void **state)
 {
     const char *const texts[] = {
         "Secret", "jwt,sign-method=HS256,priv-key=Secret",
-        "jwt,sign-method=HS256,priv-key=Secret==", "jwt,sign-method=HS256,priv-key=a,Secret"};
+        "jwt,sign-method=HS256,priv-key=Secret==", "jwt,sign-method=HS256,pub-key=Secret",
+        "jwt,sign-method=HS256,priv-key=a,Secret"};
     for (size_t i = 0; i < COUNT(texts); i++) {
         struct buf AUTO(buf_done) why = {0};
         struct token_options options;
