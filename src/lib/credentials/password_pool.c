@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crc.h"
+#include "base/url.h"
 #include "credentials/fair_queue.h"
 #include "credentials/login_cache.h"
 #include "io/background.h"
@@ -81,7 +82,7 @@ struct password_pool {
     uint64_t busy_until_ms;
     unsigned worker_count;
     unsigned workers_max;
-    struct worker workers[];
+    struct worker workers[] __attribute__((counted_by(workers_max)));
 };
 
 static void work_run(struct work *self)
@@ -394,8 +395,8 @@ void password_pool_note_revision(struct password_pool *self, int64_t revision)
 
 uint64_t password_pool_caller(const char *address, struct bytes user)
 {
-    const char *colon = strrchr(address, ':');
-    struct bytes host = colon ? bytes_of(address, (size_t)(colon - address)) : bytes_str(address);
+    struct bytes host = bytes_str(address), port;
+    (void)url_split_host_port(host, &host, &port); /* a Unix socket stays whole */
     return (uint64_t)crc32c(0, host) << 32 | crc32c(0, user);
 }
 

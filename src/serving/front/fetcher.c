@@ -24,7 +24,7 @@ struct fetch {
     atomic_bool has_begun, cancelled;
     bool found_damage; /* the worker's, until the job has come back */
     unsigned count;
-    struct revlog_want wants[];
+    struct revlog_want wants[] __attribute__((counted_by(count)));
 };
 
 static atomic_uint batch_reads = BATCH_READS_MIN;
