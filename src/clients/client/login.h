@@ -9,7 +9,7 @@
 #include "base/list.h"
 #include "client/client.h"
 
-/* Asks for a login without a call. It is taken from its list, and told once how the login ended:
+/* Asks for a login without a call. It is taken from its list, and learns once how the login ended:
  * `failure` is NULL after a success. */
 struct login_waiter {
     struct list node;

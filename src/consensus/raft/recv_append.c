@@ -46,7 +46,7 @@ static void reject_append(struct raft *self, const struct raft_message *m)
     raft_send(self, answer);
 }
 
-/* True if the answer would only repeat what this leader has been told already. */
+/* True if the answer would only repeat what this leader knows already. */
 static bool may_wait(const struct raft *self, const struct raft_message *m, uint64_t last)
 {
     const struct raft_acknowledged *acked = &self->acked;

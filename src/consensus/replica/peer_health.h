@@ -8,7 +8,7 @@
 struct replica_peer {
     uint64_t id;
     struct cluster_version version;
-    bool version_is_fresh; /* told since the last lost connection and the last downgrade */
+    bool version_is_fresh; /* reported since the last lost connection and the last downgrade */
     bool has_reported;     /* the next field */
     struct learner_report learners;
     uint64_t term_without_id; /* it has applied an entry of this term, and has no history ID */

@@ -601,7 +601,7 @@ void proposals_sweep_done(struct replica *self)
     }
 }
 
-/* Why an entry that was on its way did not come back in time, as far as can be told. */
+/* Why an entry that was on its way did not come back in time, as far as is known. */
 static err cause_of(const struct replica *self, const struct pending *p)
 {
     if (!p->sent_term)

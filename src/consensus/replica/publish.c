@@ -15,7 +15,7 @@ static void view_free(struct epoch_item *item)
 
 static struct cluster_version storage_version(struct cluster_version cluster)
 {
-    const struct cluster_version oldest = {3, 5}; /* what a store says before it is told more */
+    const struct cluster_version oldest = {3, 5}; /* until a store has learnt its version */
     return cluster_version_compare(cluster, oldest) > 0 ? cluster : oldest;
 }
 

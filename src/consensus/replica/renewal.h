@@ -46,8 +46,8 @@ struct renewal {
 
 struct renewal_peer {
     enum files_state files;
-    bool is_known; /* told over the present connection */
-    bool is_fresh; /* told since the last tick */
+    bool is_known; /* reported over the present connection */
+    bool is_fresh; /* reported since the last tick */
     uint64_t reported_ms;
     unsigned tries;
     uint64_t try_after_ms;

@@ -56,7 +56,8 @@ X(slow_learner_asks, "a learner asks for its promotion however long its barriers
 X(replica_promoted, "a read replica is promoted like any learner")
 X(unreported_promoted, "a learner is promoted before it has reported whether it is a read replica")
 X(member_never_called,
-  "a change of members is told in the pass that applies it alone: a long request behind it keeps "
+  "a change of members is reported in the pass that applies it alone: a long request behind it "
+  "keeps "
   "the view back, and nobody connects to the new member")
 X(removed_counts, "raft goes on counting a member that was removed")
 
@@ -84,7 +85,7 @@ X(log_not_synced, "the write-ahead log is written and not synced")
 X(log_torn_accepted, "a record whose checksum is wrong is replayed")
 X(log_tail_left, "what a torn write has left stays behind the log's end")
 X(lost_write_unreported,
-  "that written bytes are lost is told by a wait between two syncs, and ignored")
+  "that written bytes are lost is shown by a wait between two syncs, and ignored")
 X(failed_sync_ignored, "a sync of the log that failed counts as done")
 X(log_mark_unsynced, "a mark vouches for records that were not yet synced")
 X(log_segment_name_unsynced, "the name of a new segment is not made durable")
@@ -161,12 +162,12 @@ X(lease_attach_lost, "a key put under another lease stays with the first")
 /* watches */
 X(watch_arrives_early, "a watcher becomes live one change too early")
 X(watch_compacted_revision_lost, "a watch from just the compacted revision is ended as compacted")
-X(watch_event_twice, "live watchers are told the last change again")
-X(watch_progress_ahead, "progress is told to a stream that has watchers behind")
+X(watch_event_twice, "live watchers are sent the last change again")
+X(watch_progress_ahead, "progress is sent to a stream that has watchers behind")
 X(watch_starved_loses, "who waits for its stream goes on one revision too late")
 X(watch_back_in_time, "a member that is behind tells a resumed watch what it has seen")
-X(watch_prev_kv_below_floor, "a previous value is told though it is compacted")
-X(watch_filter_ignored, "what was filtered out is told")
+X(watch_prev_kv_below_floor, "a previous value is sent though it is compacted")
+X(watch_filter_ignored, "what was filtered out is sent")
 X(auth_check_left_out, "a deletion is applied without a look at its author's permissions")
 X(auth_old_view, "an entry is judged by the permissions of the view that was published last")
 X(token_outlives_user, "a token stays valid when its user is deleted or gets a new password")

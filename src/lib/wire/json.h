@@ -44,7 +44,7 @@ err wire_json_write_string(struct bytes text, enum wire_json_form form, struct b
 err wire_json_write_decoded_string(struct bytes text, enum wire_json_form form, struct buf *out);
 
 /* Reads one object; the bounds of opts (or NULL) hold as in wire_decode, from_log does
- * not. With ret_consumed NULL nothing but white space may follow; else it is told how far the
+ * not. With ret_consumed NULL nothing but white space may follow; else it receives how far the
  * object reaches, and more objects may follow.
  * Fails: ERR_SYNTAX; with ret_consumed ERR_TORN if the text ends before the object does
  * (more may come; an empty text too); ERR_LIMIT. */

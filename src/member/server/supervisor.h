@@ -1,6 +1,6 @@
 /* Tells the service manager how the member does: systemd's readiness protocol, one datagram a
  * message to the socket that NOTIFY_SOCKET names. Without that variable nothing is sent; a manager
- * that takes nothing holds up nobody, and is told again each second.
+ * that takes nothing holds up nobody, and gets its message again each second.
  *
  *   EXTEND_TIMEOUT_USEC=…  the start goes on: a large data directory is read or taken over. Without
  *                this the manager ends such a start after 90 s, and begins it anew for ever. It is

@@ -196,7 +196,7 @@ static void election_leader(struct request *request, const ProtobufCMessage *mes
  * Only the first look is linearizable. From then on the stream follows this member's revisions, as
  * a watch does, and so goes on while the member declines reads.
  *
- * A client that reads slowly is told the present leader when it reads again, not all there were. */
+ * A client that reads slowly is sent the present leader when it reads again, not all there were. */
 
 struct observer {
     struct contender contender; /* first: the request's data */
@@ -350,7 +350,7 @@ static void election_observe(struct request *request, const ProtobufCMessage *me
         front_read_barrier(request->front, request, observe_after_barrier);
 }
 
-/* As in etcd, a malformed request is told so whoever sends it. */
+/* As in etcd, a malformed request is refused as such, whoever sends it. */
 static void refuse_as_leader(struct request *request, const ProtobufCMessage *message,
                              const V3electionpb__LeaderKey *leader, err why)
 {

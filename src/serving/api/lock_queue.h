@@ -77,7 +77,7 @@ static inline struct bytes lock_queue_value(ProtobufCBinaryData data)
     return data.len ? bytes_of(data.data, data.len) : BYTES_LIT("");
 }
 
-/* The key of the prefix that was created first, as of the guard's view; `found` is told the seq of
+/* The key of the prefix that was created first, as of the guard's view; `found` receives the seq of
  * its newest change, 0: there is none. */
 void lock_queue_find_first(struct request *request,
                            void (*found)(struct request *request, uint64_t seq));

@@ -100,7 +100,7 @@ static bool event_of(struct feed *self, const struct watch_event *change,
         return false;
     if (!v2_path_of(&self->scratch, kv.key, &path)) {
         if (change->is_delete)
-            return false; /* by a client of etcd 3, and the nodes with it: they are told */
+            return false; /* by a client of etcd 3, and the nodes with it: report them */
         self->change = change->revision;
         return err_ok(v2_event_decode(kv.value, self->base + change->revision, ret_event));
     }

@@ -50,7 +50,7 @@ static bool is_reported(const struct v2_wait *self, const struct v2_event *event
         return false;
     if (bytes_equal(watched, path))
         return true;
-    /* What is hidden is found in the history, and not told when it happens: so it is in etcd. */
+    /* What is hidden is found in the history, and not sent when it happens: so it is in etcd. */
     if (v2_path_is_above(watched, path))
         return self->params.recursive &&
                (event->node.modified <= self->begin ||

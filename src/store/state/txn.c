@@ -312,7 +312,7 @@ static err check_put(struct txn_run *self, const Etcdserverpb__PutRequest *put)
     return put->key.len ? OK : ERR_EMPTY_KEY;
 }
 
-/* Also turns a requested revision into the seq it reads at, while that can be told. */
+/* Also turns a requested revision into the seq it reads at, while that is still known. */
 static err check_range(struct txn_run *self, const Etcdserverpb__RangeRequest *range,
                        struct state_op *op)
 {

@@ -232,16 +232,16 @@ struct storage_store {
     size_t reader_map_bytes;
 };
 
-/* store_dirs.c */
+/* dirs.c */
 /* Of a store, with its files. Nothing if there is none. */
 err store_dir_remove(const struct io_fs *fs, int parent, const char *name);
 
-/* store_metrics.c */
+/* metrics.c */
 void store_note_commit(uint64_t took_ns);
 void store_note_write(uint64_t took_ns);
 void store_note_free_space(uint64_t bytes);
 
-/* store_reply.c */
+/* reply.c */
 __attribute__((noreturn)) void store_fatal(struct storage_store *self, const char *what,
                                            const char *file, err e);
 uint64_t store_now_ns(const struct storage_store *self);
@@ -332,7 +332,7 @@ bool store_checkpoint_saves_time(const struct storage_store *self);
 void store_checkpoint_abandon(struct storage_store *self);
 void store_checkpoint_name(uint64_t seq, char out[STORE_FILE_NAME_BYTES]);
 
-/* store_clean.c */
+/* clean.c */
 bool store_clean_work(struct storage_store *self);
 /* The slices of work that the writes since the last call must wait for. There are some only if
  * cleaning lags: most of the store is dead, and that is much. */
