@@ -95,8 +95,9 @@ restore:
   timeline: 0
   revision: 0
   time: ""
-  # Takes the users of the base before that moment. Set it if the restore asks for --old-users.
+  # Set one of these if the restore asks for --old-users or --new-users.
   oldUsers: false
+  newUsers: false
   # Or a snapshot: a nightly copy (s3://...), or a file on a claim that all Pods can mount.
   snapshot: ""
   claim: ""

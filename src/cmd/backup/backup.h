@@ -45,7 +45,7 @@ int backup_run_drill(struct ctl *ctl, const void *options, struct strings args);
 struct snapshot_options {
     int64_t revision, timeline;
     const char *time, *lease_ttl;
-    bool old_users;
+    bool old_users, new_users;
 };
 extern const struct flag snapshot_flags[];
 int backup_run_snapshot(struct ctl *ctl, const void *options, struct strings args);

@@ -17,6 +17,8 @@ const struct flag snapshot_flags[] = {
     STRING_FLAG(O, lease_ttl, "unknown-lease-ttl", "1m", "TTL of leases whose own is not known"),
     BOOL_FLAG(O, old_users, "old-users",
               "take users and roles from the base before that moment, also if they have changed"),
+    BOOL_FLAG(O, new_users, "new-users",
+              "keep a change of users or roles that was made within seconds of that moment"),
     {0},
 };
 #undef O
@@ -79,6 +81,8 @@ int backup_run_snapshot(struct ctl *ctl, const void *options_ptr, struct strings
         return ctl_fail(CTL_BAD_ARGS, "snapshot expects two arguments <archive> <filename>");
     if (options->revision && strcmp(options->time, MOMENT_LATEST) != 0)
         return ctl_fail(CTL_BAD_ARGS, "--rev and --time exclude each other");
+    if (options->old_users && options->new_users)
+        return ctl_fail(CTL_BAD_ARGS, "--old-users and --new-users exclude each other");
     if (days_or_duration("--unknown-lease-ttl", options->lease_ttl, MS_PER_S, &ttl_ms))
         return CTL_BAD_ARGS;
     struct archive_horizon horizon = {options->revision ? options->revision : INT64_MAX,
@@ -88,7 +92,9 @@ int backup_run_snapshot(struct ctl *ctl, const void *options_ptr, struct strings
         return CTL_BAD_ARGS;
     struct snapshot_maker self = {.goal.until_ms = horizon.time_ms,
                                   .unknown_ttl_s = (int64_t)(ttl_ms / MS_PER_S),
-                                  .keeps_old_users = options->old_users};
+                                  .keeps_old_users = options->old_users,
+                                  .takes_new_users = options->new_users,
+                                  .is_goal_a_revision = options->revision != 0};
     int code = open_archive_init(&self.source, ctl, args.items[0], horizon);
     if (!code)
         code =

@@ -28,8 +28,9 @@ static struct neighbours find_neighbours(const struct archive_names *changes, in
     return found;
 }
 
-/* The highest `auth` that the cluster may have had at the goal. */
-static uint64_t auth_at_goal(struct snapshot_maker *self)
+/* The highest `auth` that the cluster may have had at the goal. *ret_is_unsure is set if it may
+ * have risen to that only afterwards. */
+static uint64_t auth_at_goal(struct snapshot_maker *self, bool *ret_is_unsure)
 {
     struct archive *archive = &self->source.archive;
     struct archive_head head;
@@ -37,10 +38,13 @@ static uint64_t auth_at_goal(struct snapshot_maker *self)
         return self->image.auth;
     struct neighbours found = find_neighbours(&self->goal.timeline->changes, self->goal.revision);
     const struct archive_name *next = &found.next;
-    bool is_later_note = next->after == next->last && next->time_ms > self->goal.until_ms;
+    bool is_note = next->after == next->last;
+    bool is_later_note = is_note && next->time_ms > self->goal.until_ms;
     if (!next->timeline || next->time_ms > found.own.time_ms + NEXT_OBJECT_MS || is_later_note ||
         archive_get_head(archive, next, &head).code)
         return self->image.auth;
+    *ret_is_unsure =
+        head.position.auth > self->image.auth && (!is_note || self->is_goal_a_revision);
     return MAX(self->image.auth, head.position.auth);
 }
 
@@ -74,9 +78,17 @@ int snapshot_users_choose(struct snapshot_maker *self)
     uint64_t base_auth = image->base.head.position.auth, recorded = image->auth;
     if (base_auth == 0) /* etcd 3.4 has no such call */
         return CTL_OK;
-    image->auth = auth_at_goal(self);
+    bool is_unsure = false;
+    image->auth = auth_at_goal(self, &is_unsure);
     if (image->auth <= base_auth || self->keeps_old_users)
         return CTL_OK;
+    if (is_unsure && !self->takes_new_users)
+        return ctl_fail(
+            CTL_ERROR,
+            "users or roles have changed within seconds of that moment, and the archive "
+            "cannot tell whether before or after. To undo that change, add --old-users, "
+            "which takes those of the base of %s. To keep it, add --new-users",
+            open_archive_time(&self->source, image->base.name.time_ms));
     progress_step("Reading the users");
     /* Authentication may have been turned off just after the goal. */
     bool was_on = archive_auth_is_on(MAX(recorded, base_auth));

@@ -343,8 +343,19 @@ def leases():
         assert [answer.grantedTTL for answer in answers] == [1000, 2000, 300]
 
 
-def a_moment_has_no_deleted_user():
-    """Neither the base nor the object of that revision knows of the deletion."""
+def users_at_revision(archive, revision, choice):
+    """How near a change must be for the command to ask depends on the archiver's pace. If it asks, it gets `choice`."""
+    asked = archive.run("snapshot", archive.output, "--rev", revision, status=None)
+    if asked.returncode:
+        assert "cannot tell whether before or after" in asked.stderr, asked.stderr
+        archive.snapshot("--rev", revision, choice)
+    with Restored(TOOLS, archive.output) as restored:
+        assert etcdctl(CTL, restored.members[0], "get", "", "--prefix", "--keys-only").stdout.split() == ["secret"]
+        return etcdctl(CTL, restored.members[0], "user", "list").stdout.split()
+
+
+def around_a_deletion(deletes_first):
+    """Neither the base nor the object of that revision knows of the deletion. Returns the archive and the revision."""
     archive = Archive(BACKUP)
     with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster:
         member = cluster.members[0]
@@ -352,16 +363,24 @@ def a_moment_has_no_deleted_user():
         follower = archive.follow(member.client, "--interval=1s")
         follower.wait_for_log("took a base")
         follower.wait_revision(1)
-        post(member, "auth/user/delete", {"name": "eve"})
         with Client(member) as client:
+            if deletes_first:
+                post(member, "auth/user/delete", {"name": "eve"})
             revision = client.put(b"secret").header.revision
+            if not deletes_first:
+                post(member, "auth/user/delete", {"name": "eve"})
             follower.wait_revision(client.put(b"later").header.revision)
         follower.wait_for_log("took a base", count=2)
         follower.stop()
-    archive.snapshot("--rev", revision)
-    with Restored(TOOLS, archive.output) as restored:
-        assert etcdctl(CTL, restored.members[0], "get", "", "--prefix", "--keys-only").stdout.split() == ["secret"]
-        assert etcdctl(CTL, restored.members[0], "user", "list").stdout == ""
+    return archive, revision
+
+
+def a_moment_has_no_deleted_user():
+    assert users_at_revision(*around_a_deletion(deletes_first=True), "--new-users") == []
+
+
+def a_moment_has_a_user_who_was_deleted_just_after_it():
+    assert users_at_revision(*around_a_deletion(deletes_first=False), "--old-users") == ["eve"]
 
 
 def a_moment_has_its_voters():
@@ -430,7 +449,8 @@ def wrong_arguments():
     for words, why in ((["follow", place, place], "one argument"), (["follow", place, "--keep=7"], "--keep must be a duration"),
                        (["follow", place, "--interval=0"], "at least"), (["follow", "ftp://host/x"], "a folder or s3"),
                        (["follow", place, "--metrics-addr=nowhere"], "IP:PORT"), (["snapshot", place], "two arguments"),
-                       (["snapshot", place, "f", "--rev=1", "--time=now"], "exclude")):
+                       (["snapshot", place, "f", "--rev=1", "--time=now"], "exclude"),
+                       (["snapshot", place, "f", "--old-users", "--new-users"], "exclude")):
         assert why in run(BACKUP, *words, status=128).stderr, words
     assert place in run(BACKUP, "list", place, status=1).stderr and not os.path.exists(place)
 
@@ -439,5 +459,6 @@ if __name__ == "__main__":
     run_cases([times_and_gaps, another_history_with_the_same_id, pruning, pruning_after_a_wrong_clock,
                a_slow_watch_is_no_other_history, stop_while_the_target_hangs, target_away, large_revisions,
                many_deletions, a_base_that_fails, leases, tls_and_users, a_moment_has_no_deleted_user,
-               a_moment_has_its_voters, wrong_arguments], only=CASES)
+               a_moment_has_a_user_who_was_deleted_just_after_it, a_moment_has_its_voters, wrong_arguments],
+              only=CASES)
     leave()

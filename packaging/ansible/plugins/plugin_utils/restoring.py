@@ -73,7 +73,7 @@ def read_archive(cluster: Cluster, source: list[str], snapshot: Path) -> tuple[R
     environment = {} if "BACKUP_KEY_FILE" in os.environ else keys
     require_target(cluster, source, environment)
     snapshot.unlink(missing_ok=True)
-    flags = [*source[1:], *["--old-users"] * options.flag("old_users")]
+    flags = [*source[1:], *["--old-users"] * options.flag("old_users"), *["--new-users"] * options.flag("new_users")]
     done = cluster.run("etcd-backup", "snapshot", source[0], snapshot, *flags, environment=environment)
     said = [line for line in (done.stdout + done.stderr).splitlines()
             if "--bump-revision" not in line and str(snapshot) not in line]

@@ -14,7 +14,7 @@ from .cluster import Cluster
 from .inventory import Member, canonical_ip, check_name, refuse
 
 BOOLEANS = ("replica", "firewall", "time_sync", "allow_downtime", "confirm", "new_ca", "others_stopped", "start_over",
-            "old_users")
+            "old_users", "new_users")
 VARIABLES = (*BOOLEANS, "name", "address", "data_dir", "package", "dir", "clients", "monitors", "timeout", "settings",
              "users", "backup", "backup_key_file", "etcdctl", "member", "snapshot", "archive", "time", "revision",
              "timeline", "survivor", "undo")

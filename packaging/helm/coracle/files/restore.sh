@@ -21,7 +21,7 @@ restore_into_staging() {
         case ${RESTORE_SNAPSHOT:-} in
         "") etcd-backup snapshot "$BACKUP_ARCHIVE" $snapshot --timeline="$RESTORE_TIMELINE" \
             ${RESTORE_REVISION:+"--rev=$RESTORE_REVISION"} ${RESTORE_TIME:+"--time=$RESTORE_TIME"} \
-            ${RESTORE_OLD_USERS:+--old-users} ;;
+            ${RESTORE_OLD_USERS:+--old-users} ${RESTORE_NEW_USERS:+--new-users} ;;
         s3://*) etcd-backup download "$RESTORE_SNAPSHOT" $snapshot ;;
         *) snapshot=/snapshots/$RESTORE_SNAPSHOT ;;
         esac

@@ -77,7 +77,8 @@ initContainers:
       {{- $undo := $restore.undo | default "" | split "@" }}
       {{- /* Also the empty ones, or those of a failed attempt would stay. */}}
       {{- range $name, $value := dict "RESTORE_TIMELINE" (int64 $restore.timeline) "RESTORE_REVISION" (int64 $restore.revision) "RESTORE_TIME" $restore.time
-          "RESTORE_OLD_USERS" $restore.oldUsers "RESTORE_SNAPSHOT" $restore.snapshot "RESTORE_UPLOAD" $restore.upload "RESTORE_BUMP" (int64 $restore.bumpRevision)
+          "RESTORE_OLD_USERS" $restore.oldUsers "RESTORE_NEW_USERS" $restore.newUsers
+          "RESTORE_SNAPSHOT" $restore.snapshot "RESTORE_UPLOAD" $restore.upload "RESTORE_BUMP" (int64 $restore.bumpRevision)
           "RESTORE_UNDO" $undo._0 "RESTORE_MEMBER" (regexFind "[0-9]+$" ($restore.member | default $undo._1 | default "")) }}
       - {name: {{ $name }}, value: {{ $value | default "" | toString | replace "$" "$$" | quote }}}
       {{- end }}
