@@ -18,7 +18,7 @@ const struct flag snapshot_flags[] = {
     BOOL_FLAG(O, old_users, "old-users",
               "take users and roles from the base before that moment, also if they have changed"),
     BOOL_FLAG(O, new_users, "new-users",
-              "keep a change of users or roles that was made within seconds of that moment"),
+              "keep a change of users or roles that was made around that moment"),
     {0},
 };
 #undef O

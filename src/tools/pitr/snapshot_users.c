@@ -8,9 +8,9 @@
  * that comes much later says nothing about the goal. */
 #define NEXT_OBJECT_MS 3000
 
-/* The object with the goal's revision, and the one after it. */
+/* The object with the goal's revision, and those before and after it. */
 struct neighbours {
-    struct archive_name own, next;
+    struct archive_name previous, own, next;
 };
 
 static struct neighbours find_neighbours(const struct archive_names *changes, int64_t goal)
@@ -18,9 +18,11 @@ static struct neighbours find_neighbours(const struct archive_names *changes, in
     struct neighbours found = {0};
     for (size_t i = 0; i < changes->count && !found.next.timeline; i++) {
         const struct archive_name *name = &changes->items[i];
-        if (name->last < goal || name->id == ARCHIVE_ID_LAST_SIGHT)
+        if (name->id == ARCHIVE_ID_LAST_SIGHT)
             continue;
-        if (!found.own.timeline && name->after < goal)
+        if (name->last < goal)
+            found.previous = *name;
+        else if (!found.own.timeline && name->after < goal)
             found.own = *name;
         else if (name->after >= MAX(found.own.last, goal))
             found.next = *name;
@@ -28,24 +30,42 @@ static struct neighbours find_neighbours(const struct archive_names *changes, in
     return found;
 }
 
-/* The highest `auth` that the cluster may have had at the goal. *ret_is_unsure is set if it may
- * have risen to that only afterwards. */
-static uint64_t auth_at_goal(struct snapshot_maker *self, bool *ret_is_unsure)
+/* 0 if there is no such object, or it cannot be read. */
+static uint64_t auth_of(struct snapshot_maker *self, const struct archive_name *name)
 {
-    struct archive *archive = &self->source.archive;
     struct archive_head head;
-    if (self->goal.revision <= self->image.base_revision)
-        return self->image.auth;
-    struct neighbours found = find_neighbours(&self->goal.timeline->changes, self->goal.revision);
+    return name->timeline && err_ok(archive_get_head(&self->source.archive, name, &head))
+               ? head.position.auth
+               : 0;
+}
+
+/* The cluster's `auth` at the goal lay between these two. */
+struct auth_bounds {
+    uint64_t least, most;
+};
+
+static struct auth_bounds auth_at_goal(struct snapshot_maker *self)
+{
+    const struct archive_image *image = &self->image;
+    struct neighbours found = {0};
+    if (self->goal.revision > image->base_revision)
+        found = find_neighbours(&self->goal.timeline->changes, self->goal.revision);
+    struct auth_bounds bounds = {image->auth, image->auth};
+    /* The archiver may have asked after the goal, if that lies inside its object. */
+    uint64_t base_auth = image->base.head.position.auth;
+    if (image->auth > base_auth &&
+        (self->is_goal_a_revision || found.own.time_ms > self->goal.until_ms))
+        bounds.least = auth_of(self, &found.previous);
     const struct archive_name *next = &found.next;
     bool is_note = next->after == next->last;
-    bool is_later_note = is_note && next->time_ms > self->goal.until_ms;
-    if (!next->timeline || next->time_ms > found.own.time_ms + NEXT_OBJECT_MS || is_later_note ||
-        archive_get_head(archive, next, &head).code)
-        return self->image.auth;
-    *ret_is_unsure =
-        head.position.auth > self->image.auth && (!is_note || self->is_goal_a_revision);
-    return MAX(self->image.auth, head.position.auth);
+    if (next->time_ms > found.own.time_ms + NEXT_OBJECT_MS ||
+        (is_note && next->time_ms > self->goal.until_ms))
+        return bounds;
+    uint64_t next_auth = auth_of(self, next);
+    bounds.most = MAX(bounds.most, next_auth);
+    if (is_note && !self->is_goal_a_revision)
+        bounds.least = MAX(bounds.least, next_auth);
+    return bounds;
 }
 
 /* Fails: ERR_NOT_FOUND if there is no such base that is intact; as archive_base_fetch. */
@@ -78,14 +98,14 @@ int snapshot_users_choose(struct snapshot_maker *self)
     uint64_t base_auth = image->base.head.position.auth, recorded = image->auth;
     if (base_auth == 0) /* etcd 3.4 has no such call */
         return CTL_OK;
-    bool is_unsure = false;
-    image->auth = auth_at_goal(self, &is_unsure);
+    const struct auth_bounds bounds = auth_at_goal(self);
+    image->auth = bounds.most;
     if (image->auth <= base_auth || self->keeps_old_users)
         return CTL_OK;
-    if (is_unsure && !self->takes_new_users)
+    if (bounds.least < bounds.most && !self->takes_new_users)
         return ctl_fail(
             CTL_ERROR,
-            "users or roles have changed within seconds of that moment, and the archive "
+            "users or roles have changed around that moment, and the archive "
             "cannot tell whether before or after. To undo that change, add --old-users, "
             "which takes those of the base of %s. To keep it, add --new-users",
             open_archive_time(&self->source, image->base.name.time_ms));
