@@ -320,11 +320,18 @@ enum config_outcome config_load_file(struct config *self, const char *path,
     return CONFIG_GO;
 }
 
-static bool is_secret_flag(const char *word)
+/* CONFIG_COUNT if the word is none of our flags. */
+static enum config_setting setting_of(const char *word)
 {
     enum config_setting which;
-    return word[0] == '-' && err_ok(config_find_flag(go_flag_name(word), &which)) &&
-           settings[which].standing == STANDING_SECRET;
+    return word[0] == '-' && err_ok(config_find_flag(go_flag_name(word), &which)) ? which
+                                                                                  : CONFIG_COUNT;
+}
+
+static bool is_secret_flag(const char *word)
+{
+    enum config_setting which = setting_of(word);
+    return which != CONFIG_COUNT && settings[which].standing == STANDING_SECRET;
 }
 
 /* Whether the argument is the value of a secret flag, as a word of its own. */
@@ -338,22 +345,19 @@ static bool follows_secret(char *const *argv, unsigned index)
     return index > 0 && (is_secret_flag(argv[index - 1]) || is_secret_value(argv, index - 1));
 }
 
-/* Its value names files of keys, but may hold a key by mistake. */
-static bool is_token_flag(const char *word)
+/* The value of --auth-token names files of keys, but may hold a key by mistake. */
+static bool hides_value(const char *word)
 {
-    enum config_setting which;
-    return word[0] == '-' && err_ok(config_find_flag(go_flag_name(word), &which)) &&
-           which == CONFIG_auth_token;
+    return is_secret_flag(word) || setting_of(word) == CONFIG_auth_token;
 }
 
 const char *config_shown_argument(struct config *self, char *const *argv, unsigned index)
 {
     const char *word = argv[index], *before = index > 0 ? argv[index - 1] : "";
-    if (is_secret_value(argv, index) || (is_token_flag(before) && !strchr(before, '=')))
+    if (hides_value(before) && !strchr(before, '='))
         return SECRET_HIDDEN;
-    return is_secret_flag(word) || is_token_flag(word) || config_find_swallowed(word)
-               ? secret_hide_value(&self->arena, word)
-               : word;
+    return hides_value(word) || config_find_swallowed(word) ? secret_hide_value(&self->arena, word)
+                                                            : word;
 }
 
 enum config_outcome config_read_flags(struct config *self, int argc, char *const *argv,
