@@ -1,6 +1,7 @@
 /* Which watching connections a pass writes. A busy connection's last write lies in the future, so
  * it waits however slow the machine is. */
 #include "base/clock.h"
+#include "base/prng.h"
 #include "conns/client_conns.h"
 
 #include <setjmp.h>
@@ -93,11 +94,76 @@ static void a_crowd_whose_period_has_ended_and_lone_events_take_turns(void **sta
     assert_int_equal(count_written(crowd, CROWD), CROWD);
 }
 
+/* What the test knows of a connection of the crowd. */
+enum turn { TURN_NONE, TURN_DUE, TURN_LATER };
+
+static void act_at_random(struct prng *random, enum turn *turns)
+{
+    unsigned i = (unsigned)prng_below(random, CROWD);
+    if (prng_below(random, 8) == 0) { /* other output takes its events along */
+        client_conn_leave_event_queue(&crowd[i]);
+        turns[i] = TURN_NONE;
+        return;
+    }
+    if (turns[i] == TURN_NONE)
+        turns[i] = prng_below(random, 2) ? TURN_DUE : TURN_LATER;
+    send_event(&crowd[i], 1, turns[i] == TURN_DUE ? 0 : in_an_hour_ns());
+}
+
+static unsigned count_turns(const enum turn *turns, enum turn turn)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < CROWD; i++)
+        count += turns[i] == turn;
+    return count;
+}
+
+/* Returns how many connections it has written. */
+static unsigned play_pass(enum turn *turns)
+{
+    event_queue_release(&set);
+    unsigned written = 0;
+    for (unsigned i = 0; i < CROWD; i++) {
+        if (!list_empty(&crowd[i].output_node)) {
+            assert_int_not_equal(turns[i], TURN_NONE);
+            turns[i] = TURN_NONE;
+            list_remove(&crowd[i].output_node);
+            written++;
+        }
+    }
+    assert_int_equal(set.events.count, CROWD - count_turns(turns, TURN_NONE));
+    return written;
+}
+
+static void every_event_is_written_once_and_a_due_one_never_waits(void **state)
+{
+    enum turn turns[CROWD] = {};
+    struct prng random;
+    prng_init(&random, 1);
+    for (unsigned round = 0; round < 300; round++) {
+        for (uint64_t acts = prng_below(&random, 2 * (uint64_t)CROWD); acts > 0; acts--)
+            act_at_random(&random, turns);
+        set.events.is_behind = prng_below(&random, 2);
+        (void)play_pass(turns);
+        set.events.is_behind = false;
+        while (count_turns(turns, TURN_DUE))
+            assert_true(play_pass(turns) > 0);
+        if (prng_below(&random, 4) > 0)
+            continue;
+        for (unsigned i = 0; i < CROWD; i++) /* the period ends */
+            crowd[i].events_sent_ns = 0;
+        while (count_turns(turns, TURN_LATER))
+            assert_true(play_pass(turns) > 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(lone_events_pass_a_crowd_that_waits, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_crowd_whose_period_has_ended_and_lone_events_take_turns,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(every_event_is_written_once_and_a_due_one_never_waits,
                                         set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
