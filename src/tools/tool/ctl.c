@@ -258,17 +258,31 @@ static bool asks_for_tls(const struct ctl_options *o)
            !o->insecure_transport;
 }
 
-int ctl_check(struct ctl *self)
+static int discover_endpoints(struct ctl *self)
 {
     const struct ctl_options *o = &self->options;
     const char *why = NULL;
+    struct strings found = {0};
     /* Whoever can forge a record must not be able to turn TLS off. */
     bool may_be_plain = o->insecure_discovery && !asks_for_tls(o);
-    if (o->discovery_srv[0] &&
-        !err_ok(srv_endpoints_find(o->discovery_srv, o->discovery_srv_name, may_be_plain,
-                                   &self->arena, &self->options.endpoints, &why)))
+    if (srv_endpoints_find(o->discovery_srv, o->discovery_srv_name, may_be_plain, &self->arena,
+                           &found, &why)
+            .code)
         return ctl_fail(CTL_ERROR, "%s", why);
-    return ctl_format_take(self);
+    if (found.count)
+        self->options.endpoints = found;
+    else if (o->insecure_discovery) /* --endpoints may be another cluster's */
+        return ctl_fail(CTL_ERROR,
+                        "%s has no https records, but a TLS flag or variable is set. Unset those, "
+                        "or publish _etcd-client-ssl records",
+                        o->discovery_srv);
+    return CTL_OK;
+}
+
+int ctl_check(struct ctl *self)
+{
+    int code = self->options.discovery_srv[0] ? discover_endpoints(self) : CTL_OK;
+    return code ?: ctl_format_take(self);
 }
 
 /* ---- the client ------------------------------------------------------------------------- */
