@@ -105,13 +105,14 @@ static void plan_search(struct question *question, ares_channel channel,
     int dots = 0;
     for (const char *at = name; *at; at++)
         dots += *at == '.';
-    size_t domains = 0;
+    size_t domains = 0, domain_bytes = 0;
     while (name[strlen(name) - 1] != '.' && resolver->dnsrch[domains])
-        domains++;
+        domain_bytes += strlen(resolver->dnsrch[domains++]) + 1;
     bool goes_first = dots >= (int)resolver->ndots;
     question->channel = channel;
-    /* The C library shows only so many domains. If there may be more, c-ares tries them last. */
-    question->candidate_count = domains + 1 + (domains == MAXDNSRCH);
+    /* The C library shows only the domains that fit its struct. c-ares tries any others last. */
+    bool may_be_cut = domains == MAXDNSRCH || domain_bytes > sizeof(resolver->defdname) / 2;
+    question->candidate_count = domains + 1 + may_be_cut;
     question->candidates = ARENA_ARRAY(question->arena, const char *, question->candidate_count);
     question->candidates[question->candidate_count - 1] = NULL;
     question->candidates[goes_first ? 0 : domains] = name;

@@ -65,11 +65,13 @@ def search_domains(etcd):
 
 
 def many_search_domains(etcd):
-    """A Pod may have 32, of which the C library shows six."""
-    with Cluster(etcd) as cluster, search_list("a b c d e f g good"):
+    """A Pod may have 32, of which the C library shows six, and fewer if they are long."""
+    with Cluster(etcd) as cluster:
         zone.clear()
         zone["_etcd-client._tcp.etcd.test.good"] = [record(cluster.members[0].client)]
-        assert ctl(etcd, DOMAIN, "put", "a", "b").stdout == "OK\n"
+        for others in "a b c d e f g", " ".join(letter * 60 + ".longname" for letter in "abcd"):
+            with search_list(others + " good"):
+                assert ctl(etcd, DOMAIN, "put", "a", "b").stdout == "OK\n"
 
 
 def refusals(etcd):
@@ -98,8 +100,9 @@ def clients(etcd):
         assert must_ctl(etcd, "--endpoints", near.endpoints(), "get", "a") == "a\nnear\n"
         done = ctl(etcd, DOMAIN, "--insecure-discovery=false", "--endpoints", far.endpoints(), "get", "a")
         assert not done.stdout and 'ignoring discovered insecure endpoint "http://host.' in done.stderr, done
-        done = ctl(etcd, DOMAIN, "--cacert=" + CA.file, "--endpoints", "http://" + far.endpoints(), "get", "a")
-        assert not done.stdout and "ignoring discovered insecure endpoint" in done.stderr, done
+        done = ctl(etcd, DOMAIN, "--cacert=" + CA.file, "--endpoints", "http://" + far.endpoints(), "put", "a", "b")
+        assert done.returncode == 1 and "has no https records" in done.stderr, done
+        assert must_ctl(etcd, "--endpoints", far.endpoints(), "get", "a") == ""
         done = ctl(etcd, DOMAIN, "--insecure-discovery", "--timeout=60s", "--total-timeout=60s", "set", "a", "b",
                    environment={"ETCDCTL_API": "2"})
         assert done.stdout == "b\n", done
