@@ -222,7 +222,32 @@ static bool names_a_user(const STACK_OF(GENERAL_SUBTREE) * subtrees)
     return false;
 }
 
-bool tls_cert_evades_exclusion(const X509 *leaf, const X509 *authority)
+/* Turns an excluded domain of mail addresses or URIs into its subdomains. False for other names. */
+static bool exclude_subdomains(GENERAL_NAME *excluded)
+{
+    int type;
+    ASN1_STRING *text = GENERAL_NAME_get0_value(excluded, &type);
+    if (type != GEN_EMAIL && type != GEN_URI)
+        return false;
+    struct bytes domain = tls_string_bytes(text);
+    if (!domain.len || domain.data[0] == '.' || memchr(domain.data, '@', domain.len))
+        return false;
+    struct buf AUTO(buf_done) dotted = {0};
+    CHECK(err_ok(buf_append(&dotted, BYTES_LIT("."))) && err_ok(buf_append(&dotted, domain)));
+    CHECK(ASN1_STRING_set(text, dotted.data, (int)dotted.len));
+    return true;
+}
+
+static bool names_excluded_subdomain(X509 *leaf, NAME_CONSTRAINTS *constraints)
+{
+    bool has_domain = false;
+    for (int i = 0; i < sk_GENERAL_SUBTREE_num(constraints->excludedSubtrees); i++)
+        has_domain |=
+            exclude_subdomains(sk_GENERAL_SUBTREE_value(constraints->excludedSubtrees, i)->base);
+    return has_domain && NAME_CONSTRAINTS_check(leaf, constraints) != X509_V_OK;
+}
+
+bool tls_cert_evades_exclusion(X509 *leaf, const X509 *authority)
 {
     int is_critical;
     NAME_CONSTRAINTS *constraints =
@@ -236,6 +261,7 @@ bool tls_cert_evades_exclusion(const X509 *leaf, const X509 *authority)
         for (int k = 0; !found && k < sk_GENERAL_NAME_num(names); k++)
             found = evades(sk_GENERAL_NAME_value(names, k),
                            sk_GENERAL_SUBTREE_value(constraints->excludedSubtrees, i)->base);
+    found = found || names_excluded_subdomain(leaf, constraints);
     GENERAL_NAMES_free(names);
     NAME_CONSTRAINTS_free(constraints);
     return found;

@@ -48,7 +48,8 @@ bool tls_cert_has_host(const X509 *cert, const char *host);
 /* OpenSSL compares names with an authority's exclusions as text, but tls_cert_has_host reads more
  * into a name. True if the leaf could name an excluded host that way: by a wildcard, by a final
  * dot, or by the IPv6 form of an IPv4 address. Also true if a critical constraint has a common
- * name: OpenSSL compares only the beginning of a subject, and the user is its last common name. */
-bool tls_cert_evades_exclusion(const X509 *leaf, const X509 *authority);
+ * name: OpenSSL compares only the beginning of a subject, and the user is its last common name.
+ * As in Go, an excluded domain of mail addresses or URIs covers its subdomains too. */
+bool tls_cert_evades_exclusion(X509 *leaf, const X509 *authority);
 /* Fails: ERR_USAGE if it has expired or is not valid yet. */
 err tls_cert_check_dates(const X509 *cert, struct tls_reason *ret_reason);
