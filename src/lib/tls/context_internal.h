@@ -20,6 +20,7 @@ struct tls_remote {
     struct list node;
     int fd;
     atomic_bool revoked;
+    STACK_OF(X509) * later_chain; /* to its new authority; the owner reads `chain` without a lock */
 };
 
 /* OpenSSL's state for one connection, made from the files as they are now; this may wait for the

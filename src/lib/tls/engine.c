@@ -182,6 +182,7 @@ void tls_engine_done(struct tls_engine *self)
 {
     SSL_free(self->ssl);
     sk_X509_pop_free(self->remote.chain, X509_free);
+    sk_X509_pop_free(self->remote.later_chain, X509_free);
     free(self->remote.host);
     free(self->remote.subject);
     free(self->remote.failure);

@@ -93,12 +93,18 @@ def removal_of_an_authority_ends_connections():
     with Server(**files) as server:
         innocent, moved, watcher = (Https(server.at["client"], cert) for cert in (USER, Cert("moved", middle), victim))
         assert innocent.ask()[0] == moved.ask()[0] == 200
-        watcher.request("POST", "/v3/watch", '{"create_request":{"key":"aw=="}}')
-        events = watcher.getresponse()
-        has(events.readline().decode(), "created")
-        os.replace(file_of(CA.pem + root.pem), files["trusted_ca_file"])
-        assert events.fp.read().strip() == b""
+
+        def ends(connection, trusted):
+            connection.request("POST", "/v3/watch", '{"create_request":{"key":"aw=="}}')
+            events = connection.getresponse()
+            has(events.readline().decode(), "created")
+            os.replace(file_of(trusted), files["trusted_ca_file"])
+            return events.fp.read().strip() == b""
+
+        assert ends(watcher, CA.pem + root.pem)
         assert innocent.ask(*PUT)[0] == moved.ask(*PUT)[0] == 200
+        assert ends(moved, CA.pem)
+        assert innocent.ask(*PUT)[0] == 200
 
 
 def hundred_exchanges():
