@@ -70,7 +70,7 @@ static bool is_same_key(struct bytes a, struct bytes b)
     return a.len == b.len && strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0;
 }
 
-/* The name in "[profile NAME]" may stand in quotes. */
+/* The name in "[profile NAME]" may stand in quotes, and after several blanks. */
 static bool begins_section(struct bytes line, const char *section)
 {
     if (!bytes_has_prefix(line, BYTES_LIT("[")))
@@ -78,10 +78,15 @@ static bool begins_section(struct bytes line, const char *section)
     line = bytes_skip(line, 1);
     struct bytes name = space_trim(secret_file_take_until(&line, ']'));
     for (; name.len; name = bytes_skip(name, 1))
-        if (*section && name.data[0] == (uint8_t)*section)
+        if (isblank(name.data[0]) && *section == ' ') {
             section++;
-        else if (name.data[0] != '"' && name.data[0] != '\'')
+            while (name.len > 1 && isblank(name.data[1]))
+                name = bytes_skip(name, 1);
+        } else if (*section && name.data[0] == (uint8_t)*section) {
+            section++;
+        } else if (name.data[0] != '"' && name.data[0] != '\'') {
             return false;
+        }
     return !*section;
 }
 

@@ -211,6 +211,7 @@ def profiles_are_read_as_amazons_tools_read_them(work):
             ("[default]\n" + key.replace(" =", ":"), {}),
             ("[default]\n" + key.replace(" =", "\u00a0=").replace("\n", "\u00a0\n"), {}),
             ('[profile "a b"]\n' + key, {"AWS_PROFILE": "a b"}),
+            ("[profile \t a]\n" + key, {"AWS_PROFILE": "a"}),
             ("[profile a]\n" + key, {"AWS_DEFAULT_PROFILE": "a"}))):
         config.write_text(text, encoding="utf-8")
         site.place.having(**variables).do("put", str(number))
