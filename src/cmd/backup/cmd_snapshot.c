@@ -18,7 +18,7 @@ const struct flag snapshot_flags[] = {
     BOOL_FLAG(O, old_users, "old-users",
               "take users and roles from the base before that moment, also if they have changed"),
     BOOL_FLAG(O, new_users, "new-users",
-              "keep a change of users or roles that was made around that moment"),
+              "take users and roles from the next base, if they have changed"),
     {0},
 };
 #undef O
@@ -93,8 +93,7 @@ int backup_run_snapshot(struct ctl *ctl, const void *options_ptr, struct strings
     struct snapshot_maker self = {.goal.until_ms = horizon.time_ms,
                                   .unknown_ttl_s = (int64_t)(ttl_ms / MS_PER_S),
                                   .keeps_old_users = options->old_users,
-                                  .takes_new_users = options->new_users,
-                                  .is_goal_a_revision = options->revision != 0};
+                                  .takes_new_users = options->new_users};
     int code = open_archive_init(&self.source, ctl, args.items[0], horizon);
     if (!code)
         code =

@@ -13,7 +13,6 @@ struct snapshot_maker {
     bool refuses_older_base; /* a damaged base is a failure, although an older one would do */
     bool keeps_old_users;    /* those of the base, although they have changed (snapshot_users.h) */
     bool takes_new_users;    /* those of the next base, if they may have changed before the goal */
-    bool is_goal_a_revision; /* and not a time, or the end of the archive */
 
     struct snapshot_output output;
     struct archive_image image;

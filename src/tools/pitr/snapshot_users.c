@@ -4,87 +4,68 @@
 
 #include <sys/param.h>
 
-/* The archiver stores its answer with the next object, one interval of a second later. An object
- * that comes much later says nothing about the goal. */
-#define NEXT_OBJECT_MS 3000
+/* While no key changes, an archiver asks in every tenth interval of a second. It stores the answer
+ * in the interval after that. */
+constexpr uint64_t NOTICE_MS_MAX = 15'000;
 
-/* The object with the goal's revision, and those before and after it. */
-struct neighbours {
-    struct archive_name previous, own, next;
-};
-
-static struct neighbours find_neighbours(const struct archive_names *changes, int64_t goal)
+/* For a revision, this is when the last change of its object arrived. */
+static uint64_t time_of_goal(const struct snapshot_maker *self)
 {
-    struct neighbours found = {0};
-    for (size_t i = 0; i < changes->count && !found.next.timeline; i++) {
-        const struct archive_name *name = &changes->items[i];
-        if (name->id == ARCHIVE_ID_LAST_SIGHT)
+    const struct archive_names *changes = &self->goal.timeline->changes;
+    if (self->goal.until_ms != UINT64_MAX)
+        return self->goal.until_ms;
+    for (const struct archive_name *name = changes->items; name < changes->items + changes->count;
+         name++)
+        if (name->after < self->goal.revision && name->last >= self->goal.revision)
+            return MAX(name->time_ms, self->image.base.name.time_ms);
+    return self->image.base.name.time_ms;
+}
+
+/* Raises image.auth to the newest answer that may tell of a change before the goal.
+ * The restore needs no later object, so it passes one that is unusable, or whose key it lacks.
+ * Fails: as archive_get_head. */
+static err add_late_answers(struct snapshot_maker *self)
+{
+    const struct archive_names *changes = &self->goal.timeline->changes;
+    uint64_t until_ms = time_of_goal(self) + NOTICE_MS_MAX;
+    size_t end = 0;
+    while (end < changes->count && (changes->items[end].last < self->goal.revision ||
+                                    changes->items[end].time_ms <= until_ms))
+        end++;
+    while (end > 0 && changes->items[--end].last >= self->goal.revision) {
+        struct archive_head head;
+        if (changes->items[end].id == ARCHIVE_ID_LAST_SIGHT)
             continue;
-        if (name->last < goal)
-            found.previous = *name;
-        else if (!found.own.timeline && name->after < goal)
-            found.own = *name;
-        else if (name->after >= MAX(found.own.last, goal))
-            found.next = *name;
+        err e = archive_get_head(&self->source.archive, &changes->items[end], &head);
+        if (err_ok(e))
+            self->image.auth = MAX(self->image.auth, head.position.auth);
+        if (!archive_is_unusable(e) && !err_is(e, ERR_ACCESS))
+            return e;
     }
-    return found;
+    return OK;
 }
 
-/* 0 if there is no such object, or it cannot be read. */
-static uint64_t auth_of(struct snapshot_maker *self, const struct archive_name *name)
-{
-    struct archive_head head;
-    return name->timeline && err_ok(archive_get_head(&self->source.archive, name, &head))
-               ? head.position.auth
-               : 0;
-}
-
-/* The cluster's `auth` at the goal lay between these two. */
-struct auth_bounds {
-    uint64_t least, most;
-};
-
-static struct auth_bounds auth_at_goal(struct snapshot_maker *self)
-{
-    const struct archive_image *image = &self->image;
-    struct neighbours found = {0};
-    if (self->goal.revision > image->base_revision)
-        found = find_neighbours(&self->goal.timeline->changes, self->goal.revision);
-    struct auth_bounds bounds = {image->auth, image->auth};
-    /* The archiver may have asked after the goal, if that lies inside its object. */
-    uint64_t base_auth = image->base.head.position.auth;
-    if (image->auth > base_auth &&
-        (self->is_goal_a_revision || found.own.time_ms > self->goal.until_ms))
-        bounds.least = auth_of(self, &found.previous);
-    const struct archive_name *next = &found.next;
-    bool is_note = next->after == next->last;
-    if (next->time_ms > found.own.time_ms + NEXT_OBJECT_MS ||
-        (is_note && next->time_ms > self->goal.until_ms))
-        return bounds;
-    uint64_t next_auth = auth_of(self, next);
-    bounds.most = MAX(bounds.most, next_auth);
-    if (is_note && !self->is_goal_a_revision)
-        bounds.least = MAX(bounds.least, next_auth);
-    return bounds;
-}
-
-/* Fails: ERR_NOT_FOUND if there is no such base that is intact; as archive_base_fetch. */
-static err fetch_users(struct snapshot_maker *self, uint64_t auth)
+/* Finds the first later base whose `auth` is at least `recorded`, and above that of the goal's
+ * base. Only fetches it if the operator wants its users.
+ * Fails: ERR_NOT_FOUND if there is no such base that is intact; as archive_base_fetch. */
+static err find_next_users(struct snapshot_maker *self, uint64_t recorded, uint64_t *ret_time_ms)
 {
     struct archive *archive = &self->source.archive;
     const struct archive_names *bases = &self->goal.timeline->bases;
+    uint64_t base_auth = self->image.base.head.position.auth;
     for (const struct archive_name *base = bases->items; base < bases->items + bases->count;
          base++) {
         struct archive_head head;
         if (base->last < self->image.base.name.last)
             continue;
         err e = archive_get_head(archive, base, &head);
-        if (err_ok(e) && head.position.auth < auth)
+        if (err_ok(e) && (head.position.auth <= base_auth || head.position.auth < recorded))
             continue;
-        if (err_ok(e) && archive_auth_is_on(auth) && !archive_auth_is_on(head.position.auth))
+        if (err_ok(e) && archive_auth_is_on(recorded) && !archive_auth_is_on(head.position.auth))
             break; /* the restored cluster would be open to everybody */
-        if (err_ok(e))
+        if (err_ok(e) && self->takes_new_users)
             e = archive_base_fetch(&self->image.users, archive, base, self->output.folder);
+        *ret_time_ms = base->time_ms;
         if (!archive_is_unusable(e))
             return e;
         archive_base_done(&self->image.users);
@@ -95,31 +76,31 @@ static err fetch_users(struct snapshot_maker *self, uint64_t auth)
 int snapshot_users_choose(struct snapshot_maker *self)
 {
     struct archive_image *image = &self->image;
-    uint64_t base_auth = image->base.head.position.auth, recorded = image->auth;
+    uint64_t base_auth = image->base.head.position.auth, recorded = MAX(image->auth, base_auth);
     if (base_auth == 0) /* etcd 3.4 has no such call */
         return CTL_OK;
-    const struct auth_bounds bounds = auth_at_goal(self);
-    image->auth = bounds.most;
+    if (add_late_answers(self).code)
+        return ctl_fail(CTL_ERROR, "%s", self->source.archive.failure);
     if (image->auth <= base_auth || self->keeps_old_users)
         return CTL_OK;
-    if (bounds.least < bounds.most && !self->takes_new_users)
-        return ctl_fail(
-            CTL_ERROR,
-            "users or roles have changed around that moment, and the archive "
-            "cannot tell whether before or after. To undo that change, add --old-users, "
-            "which takes those of the base of %s. To keep it, add --new-users",
-            open_archive_time(&self->source, image->base.name.time_ms));
+    uint64_t next_ms = 0;
     progress_step("Reading the users");
-    /* Authentication may have been turned off just after the goal. */
-    bool was_on = archive_auth_is_on(MAX(recorded, base_auth));
-    err e =
-        was_on && !archive_auth_is_on(image->auth) ? ERR_NOT_FOUND : fetch_users(self, image->auth);
+    err e = find_next_users(self, recorded, &next_ms);
     progress_end();
-    if (!err_is(e, ERR_NOT_FOUND))
-        return e.code ? ctl_fail(CTL_ERROR, "%s", self->source.archive.failure) : CTL_OK;
+    const char *base_time = open_archive_time(&self->source, image->base.name.time_ms);
+    if (err_is(e, ERR_NOT_FOUND))
+        return ctl_fail(CTL_ERROR,
+                        "users or roles have changed since the base of %s, and no later base has "
+                        "that moment's. To take those of the earlier base, add --old-users, and "
+                        "repeat the changes before clients connect",
+                        base_time);
+    if (e.code)
+        return ctl_fail(CTL_ERROR, "%s", self->source.archive.failure);
+    if (self->takes_new_users)
+        return CTL_OK;
     return ctl_fail(CTL_ERROR,
-                    "users or roles have changed between the base of %s and that moment, and no "
-                    "later base has that moment's. To take those of the earlier base, add "
-                    "--old-users, and repeat the changes before clients connect",
-                    open_archive_time(&self->source, image->base.name.time_ms));
+                    "users or roles have changed around that moment, and the archive cannot tell "
+                    "whether before or after. Add --old-users for those of %s, or --new-users for "
+                    "those of %s",
+                    base_time, open_archive_time(&self->source, next_ms));
 }

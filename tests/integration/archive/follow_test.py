@@ -343,15 +343,18 @@ def leases():
         assert [answer.grantedTTL for answer in answers] == [1000, 2000, 300]
 
 
-def users_at_revision(archive, revision, choice):
-    """How near a change must be for the command to ask depends on the archiver's pace. If it asks, it gets `choice`."""
-    asked = archive.run("snapshot", archive.output, "--rev", revision, status=None)
-    if asked.returncode:
-        assert "cannot tell whether before or after" in asked.stderr, asked.stderr
-        archive.snapshot("--rev", revision, choice)
+def restored_users(archive, *flags):
+    archive.snapshot(*flags)
     with Restored(TOOLS, archive.output) as restored:
         assert etcdctl(CTL, restored.members[0], "get", "", "--prefix", "--keys-only").stdout.split() == ["secret"]
         return etcdctl(CTL, restored.members[0], "user", "list").stdout.split()
+
+
+def users_at_revision(archive, revision, choice):
+    """If the archiver's next base has come before that revision, the command need not ask."""
+    asked = archive.run("snapshot", archive.output, "--rev", revision, status=None)
+    assert not asked.returncode or "cannot tell whether before or after" in asked.stderr, asked.stderr
+    return restored_users(archive, "--rev", revision, *[choice] * asked.returncode)
 
 
 def around_a_deletion(deletes_first):
@@ -381,6 +384,47 @@ def a_moment_has_no_deleted_user():
 
 def a_moment_has_a_user_who_was_deleted_just_after_it():
     assert users_at_revision(*around_a_deletion(deletes_first=False), "--old-users") == ["eve"]
+
+
+def a_catch_up_does_not_date_a_change_of_users():
+    """Each object of the backlog bears the answer from after the outage."""
+    archive = Archive(BACKUP)
+    with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster, Client(cluster.members[0]) as client:
+        member = cluster.members[0]
+        etcdctl(CTL, member, "user", "add", "eve:secret")
+        follower = archive.follow(member.client)
+        follower.wait_for_log("took a base")
+        follower.stop()
+        for _ in range(8):
+            revision = client.put(b"secret", bytes(1 << 20)).header.revision
+        post(member, "auth/user/delete", {"name": "eve"})
+        last = client.put(b"later").header.revision
+        follower = archive.follow(member.client)
+        follower.wait_revision(last)
+        follower.wait_for_log("took a base")
+        follower.stop()
+    assert "cannot tell whether before or after" in archive.refusal("--rev", revision)
+    assert restored_users(archive, "--rev", revision, "--old-users") == ["eve"]
+    assert restored_users(archive, "--rev", revision, "--new-users") == []
+
+
+def a_later_change_of_users_raises_no_question():
+    archive = Archive(BACKUP)
+    clock = orders_for(archive)
+    with Cluster(ETCD, flags=["--bcrypt-cost=4"]) as cluster, Client(cluster.members[0]) as client:
+        member = cluster.members[0]
+        etcdctl(CTL, member, "user", "add", "eve:secret")
+        follower = archive.follow(member.client, environment=clock.environment)
+        follower.wait_for_log("took a base")
+        revision = client.put(b"secret").header.revision
+        follower.wait_revision(revision)
+        before = moment_between()
+        clock.set(clock_ns=20 * 10**9)
+        follower.wait_revision(client.put(b"later").header.revision)
+        post(member, "auth/user/delete", {"name": "eve"})
+        follower.wait_for_log("took a base", count=2)
+        follower.stop()
+    assert restored_users(archive, "--rev", revision) == restored_users(archive, "--time", before) == ["eve"]
 
 
 def a_moment_has_its_voters():
@@ -436,7 +480,7 @@ def tls_and_users():
         follower.stop()
         assert "secret" not in follower.log_text()
     assert users_at() == (["root"], False)
-    assert users_at("--time", before) == (["eve", "root"], False)
+    assert users_at("--time", before, "--old-users")[0] == ["eve", "root"]
     os.remove(archive.files("bases")[-1])
     assert "--old-users" in archive.refusal()
     assert users_at("--old-users") == (["eve", "root"], True)
@@ -459,6 +503,7 @@ if __name__ == "__main__":
     run_cases([times_and_gaps, another_history_with_the_same_id, pruning, pruning_after_a_wrong_clock,
                a_slow_watch_is_no_other_history, stop_while_the_target_hangs, target_away, large_revisions,
                many_deletions, a_base_that_fails, leases, tls_and_users, a_moment_has_no_deleted_user,
-               a_moment_has_a_user_who_was_deleted_just_after_it, a_moment_has_its_voters, wrong_arguments],
+               a_moment_has_a_user_who_was_deleted_just_after_it, a_catch_up_does_not_date_a_change_of_users,
+               a_later_change_of_users_raises_no_question, a_moment_has_its_voters, wrong_arguments],
               only=CASES)
     leave()

@@ -5,6 +5,7 @@ process_tests += [
   ['archive-follow', 'ordinary', [files('follow_test.py'), archive_programs, disk_fault, 'times_and_gaps',
     'another_history_with_the_same_id', 'pruning', 'a_base_that_fails', 'tls_and_users',
     'a_moment_has_no_deleted_user', 'a_moment_has_a_user_who_was_deleted_just_after_it',
+    'a_catch_up_does_not_date_a_change_of_users', 'a_later_change_of_users_raises_no_question',
     'a_moment_has_its_voters', 'wrong_arguments']],
   ['archive-follow-all', 'release', [files('follow_test.py'), archive_programs, disk_fault], {'build': 'plain'}],
   ['archive-follow-etcd', 'release', [files('follow_test.py'), archive_programs, disk_fault, '--etcd', '3.7'],

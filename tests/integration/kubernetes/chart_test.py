@@ -38,6 +38,12 @@ def an_undo_may_name_a_pod(chart):
         assert set(re.findall(r'RESTORE_(UNDO|MEMBER)\W+value: "?(\w*)', text)) == {("UNDO", undo), ("MEMBER", member)}
 
 
+def a_restore_may_choose_its_users(chart):
+    for more, chosen in ("", set()), (",restore.oldUsers=true", {"OLD"}), (",restore.newUsers=true", {"NEW"}):
+        text = template(chart, f"{EVERY_POD},restore.id=b,restore.timeline=1{more}").stdout
+        assert set(re.findall(r'RESTORE_(OLD|NEW)_USERS\W+value: "?\w', text)) == chosen
+
+
 def a_name_stays_text(chart):
     assert "name: 123" not in template(chart, "fullnameOverride=a,tls.secret=own", name="123").stdout
 
@@ -156,5 +162,6 @@ if __name__ == "__main__":
                    an_upgrade_renders_as_an_install, a_finished_restore_withdraws_no_password, an_undo_may_name_a_pod,
                    long_names_give_valid_labels, old_values_still_render, only_a_rolling_upgrade_may_not_skip_a_release,
                    a_line_break_is_refused_only_for_a_new_root, the_manuals_installation_has_authentication,
-                   only_the_archiver_gets_its_service_account, openshift_assigns_its_own_ids],
+                   only_the_archiver_gets_its_service_account, openshift_assigns_its_own_ids,
+                   a_restore_may_choose_its_users],
                   run(foreign.ROOT / "scripts/package-chart.sh", work).stdout.strip())
