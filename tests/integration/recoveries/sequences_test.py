@@ -22,6 +22,7 @@ from harness.verdict import fail, leave
 
 from audit import AlternationError, Ledger
 from bystander import Bystander
+from contents import contents_of
 from deployment import Deployment
 from rescuer import Rescuer
 from rescues import RESCUES
@@ -48,10 +49,12 @@ def plays_of_tour(part, parts):
     return [cast(tour[at:at + PAIRS_IN_A_PLAY + 1], random.Random(at)) for at in starts]
 
 
-def add_user(site):
-    """Users reach the archive only with a base."""
+def add_user(site, ledger):
+    """Users reach the archive only with a base. The next base may be an older one, for new voters."""
     def has_base():
         assert len(site.archiver.log_lines("took a base")) > bases, "no base follows a new user"
+        ledger.snapshot_of_archive("--time=" + ledger.now(), "--old-users")
+        assert name in contents_of(site.archive.output).users, "no base holds a new user"
     if site.archivers_users == USERS_OF_AN_ARCHIVER:
         return
     site.archivers_users += 1
@@ -64,7 +67,7 @@ def add_user(site):
 def play_step(site, ledger, word):
     name, number, *options = (word if ":" in word else word + ":1").split(":")
     rng, host = random.Random(word), site.members[int(number) - 1]
-    add_user(site)
+    add_user(site, ledger)
     if "day" in options and site.clock.shift_ns < DAYS_MAX * DAY_NS:
         site.archiver.set_clock(site.faults, site.clock.shift_ns + DAY_NS)
     if "restarts" in options:
